@@ -34,9 +34,9 @@ import psycopg
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS
 from pgherd.desired.patroni.tuning import GB, MB, MemberSize, tune
 from pgherd_instance.config import defaults
+from pgjobs.image_defaults import IMAGE_PARAMETERS
 from tests.support.host.control_groups import cgroup
 from tests.support.host.polling import eventually
 from tests.support.servers.postgresql_server import UNPRIVILEGED_ID, binaries, unprivileged

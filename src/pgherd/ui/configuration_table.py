@@ -10,11 +10,11 @@ from typing import Any
 from pgherd.api.configuration.options import all_options
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.views.parameters import RunningValue
-from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS
 from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
 from pgherd.fields.costs import Cost
 from pgherd.fields.explanation import Explanation, explain
 from pgherd.fields.paths import SENSITIVE
+from pgjobs.image_defaults import IMAGE_PARAMETERS
 
 HIDDEN = "********"
 PARAMETERS = "postgresql.parameters"

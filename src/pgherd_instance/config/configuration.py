@@ -28,6 +28,7 @@ from pgherd_instance.config.extension_images import declared
 from pgherd_instance.config.machine import Installation, Machine
 from pgherd_instance.config.merge import merged
 from pgherd_instance.system.errors import ConfigurationError
+from pgjobs.image_defaults import IMAGE_PARAMETERS, IMAGE_SETTINGS
 
 # Seconds between the watchdog stopping a primary and the earliest promotion of another member. PostgreSQL must exit
 # within this time (``postmaster.IMMEDIATE_SHUTDOWN``).
@@ -154,51 +155,19 @@ def _bootstrap(environment: Environment, machine: Machine, major: str) -> dict[s
         "post_init": f'{shlex.quote(f"{script}/post_init.sh")} "{environment.human_role}" --bootstrap',
         "dcs": {
             **archive_settings.standby_cluster(environment, major),
-            **dcs.DEFAULT_TIMINGS,
-            "maximum_lag_on_failover": 33554432,
+            **IMAGE_SETTINGS,
             "postgresql": {
                 "use_pg_rewind": True,
                 "use_slots": True,
                 # For pgherd_instance.patroni.features.scheduled_jobs.
                 **({"cloned": True} if environment.clone_method else {}),
-                "parameters": _dynamic_parameters(machine),
+                "parameters": {**IMAGE_PARAMETERS, "max_connections": defaults.max_connections(machine.memory_mb)},
             },
         },
     }
     if archive_settings.recovers(environment) and not machine.has_no_predecessor:
         return {**section, **archive_settings.recovery(environment, machine.selection)}
     return {**section, **archive_settings.clone(environment)}
-
-
-def _dynamic_parameters(machine: Machine) -> dict[str, Any]:
-    """Return the parameters that are written to the DCS once, at bootstrap."""
-    return {
-        "archive_mode": "on",
-        "archive_timeout": "1800s",
-        "wal_level": "hot_standby",
-        "wal_log_hints": "on",
-        "wal_compression": "on",
-        "max_wal_senders": 10,
-        "max_connections": defaults.max_connections(machine.memory_mb),
-        "max_replication_slots": 10,
-        "hot_standby": "on",
-        "tcp_keepalives_idle": 900,
-        "tcp_keepalives_interval": 100,
-        "log_line_prefix": "%t [%p]: [%l-1] %c %x %d %u %a %h ",
-        "log_checkpoints": "on",
-        "log_lock_waits": "on",
-        "log_min_duration_statement": 500,
-        "log_autovacuum_min_duration": 0,
-        "log_connections": "on",
-        "log_disconnections": "on",
-        "log_statement": "ddl",
-        "log_temp_files": 0,
-        "track_functions": "all",
-        "checkpoint_completion_target": 0.9,
-        "autovacuum_max_workers": 5,
-        "autovacuum_vacuum_scale_factor": 0.05,
-        "autovacuum_analyze_scale_factor": 0.02,
-    }
 
 
 def _restapi(environment: Environment) -> dict[str, Any]:

@@ -12,9 +12,6 @@ import yaml
 from pgherd_instance.config.environment import Environment, is_on, kubernetes_settings
 from pgherd_instance.system.errors import ConfigurationError
 
-DEFAULT_TIMINGS = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
-"""Patroni's own defaults, in seconds."""
-
 # Unless the Kubernetes API is used, the first of these that has an address is chosen.
 FOREIGN = ("ZOOKEEPER", "EXHIBITOR", "CONSUL", "ETCD3", "ETCD")
 ADDRESSES = frozenset({"host", "hosts", "url", "proxy", "srv", "srv_domain", "discovery_srv"})

@@ -9,8 +9,9 @@ from typing import Any, TypeVar
 
 from patroni.dcs import get_dcs
 
-from pgherd_instance.config.dcs import DEFAULT_TIMINGS, uses_etcd
+from pgherd_instance.config.dcs import uses_etcd
 from pgherd_instance.system import old_authorities
+from pgjobs.image_defaults import DEFAULT_TIMINGS
 
 Result = TypeVar("Result")
 

@@ -12,12 +12,8 @@ from hypothesis import strategies as st
 
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.patroni.dynamic_configuration import Keys, configuration_patch, managed_keys
-from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS, IMAGE_SETTINGS
 from pgherd.desired.patroni.spilo_configuration import bootstrap_dcs
-from pgherd_instance.config.configuration import configure
-from pgherd_instance.config.environment import parse
 from tests.pgherd.desired.contexts import context, manifest
-from tests.pgherd_instance.environments import A, machine
 
 # The configuration that a new cluster of the minimal manifest reports.
 FRESH: dict[str, Any] = {
@@ -175,14 +171,6 @@ def test_a_dropped_parameter_returns_to_the_default_of_the_image() -> None:
     expected = {"postgresql": {"parameters": {"archive_mode": "on", "work_mem": None}}}
     assert patch({}, live, dropped=dropped) == expected
     assert patch({}, applied(live, expected), dropped=dropped) == {}
-
-
-def test_the_assumed_image_defaults_match_the_image() -> None:
-    began = configure(parse(A), machine()).patroni["bootstrap"]["dcs"]
-    assert {key: began[key] for key in IMAGE_SETTINGS} == IMAGE_SETTINGS
-    parameters = dict(began["postgresql"]["parameters"])
-    del parameters["max_connections"]
-    assert parameters == IMAGE_PARAMETERS
 
 
 def test_keys_that_the_manifest_controls() -> None:

@@ -10,7 +10,6 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.schemas import desired_schemas
 from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.desired.patroni.current_rules import current_rules
-from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS
 from pgherd.desired.patroni.server_parameters import amount
 from pgherd.desired.patroni.spilo_configuration import bootstrap_parameters
 from pgherd.desired.patroni.tuned_parameters import WORKERS, tuned_values, whole_amount
@@ -25,6 +24,7 @@ from pgherd.facts.observed import Observed
 from pgherd.plan.comparison.extensions import installable
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgjobs.access_rules import FIELD
+from pgjobs.image_defaults import IMAGE_PARAMETERS
 
 _ANY_ADDRESS = "192.0.2.1"
 """Reserved for documentation, so only rules for all addresses admit it."""

@@ -12,13 +12,13 @@ from pgherd.desired.advice.notice import Notice
 from pgherd.desired.advice.verdicts import notice_of
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.dynamic_configuration import QUORUM, QUORUM_SINCE
-from pgherd.desired.patroni.image_defaults import IMAGE_SETTINGS
 from pgherd.desired.patroni.server_parameters import amount, parameter_fault
 from pgherd.desired.patroni.unusable_parameters import LEAST_CONNECTIONS, costly_logins
 from pgherd.desired.patroni.unusable_rules import lockouts, malformed
 from pgherd.errors import Fault
 from pgherd.facts.members import patroni_major
 from pgherd.fields.paths import shown
+from pgjobs.image_defaults import IMAGE_SETTINGS
 
 OFF, ON = frozenset({"off", "false", "no", "0"}), frozenset({"on", "true", "yes", "1"})
 DAMAGE = "can damage all data when the node loses its power"

@@ -11,12 +11,12 @@ from collections.abc import Iterator, Sequence
 from pgherd.desired.advice.notice import Notice
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases
-from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS
 from pgherd.desired.patroni.server_parameters import amount
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.streams.slots import DesiredSlot, desired_slots, is_of_member
 from pgherd.errors import Fault
 from pgherd.fields.paths import shown
+from pgjobs.image_defaults import IMAGE_PARAMETERS
 
 REASON = "SlotIgnored"
 LIMIT, LEAST = "max_replication_slots", 4

@@ -16,7 +16,6 @@ from decimal import Decimal, InvalidOperation
 from typing import Any
 
 from pgherd.desired.context import Context
-from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS, IMAGE_SETTINGS
 from pgherd.desired.patroni.member_settings import member_settings_change
 from pgherd.desired.patroni.spilo_configuration import bootstrap_parameters, failsafe_mode
 from pgherd.desired.patroni.standby_section import SECTION, standby_change
@@ -24,6 +23,7 @@ from pgherd.desired.patroni.tuned_parameters import tuned_values
 from pgherd.desired.streams.replication import stream_slots
 from pgherd.facts.members import patroni_major
 from pgjobs import writer
+from pgjobs.image_defaults import IMAGE_PARAMETERS, IMAGE_SETTINGS
 
 Configuration = Mapping[str, Any]
 Patch = dict[str, Any]

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS
 from pgherd.desired.patroni.server_parameters import amount
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.errors import Fault
+from pgjobs.image_defaults import IMAGE_PARAMETERS
 
 WAL_LEVEL, SLOTS, PREPARED = "wal_level", "max_replication_slots", "max_prepared_transactions"
 DEFAULT_LIMITS = {SLOTS: str(IMAGE_PARAMETERS[SLOTS]), PREPARED: "0"}

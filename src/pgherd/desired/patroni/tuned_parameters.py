@@ -11,7 +11,6 @@ from dataclasses import replace
 
 from pgherd.api.quantity import parse
 from pgherd.desired.context import Context
-from pgherd.desired.patroni.image_defaults import IMAGE_PARAMETERS
 from pgherd.desired.patroni.server_parameters import amount
 from pgherd.desired.patroni.tuning import COMPRESSION, MB, MemberSize, Tuned, tune
 from pgherd.desired.patroni.unusable_parameters import segment_megabytes
@@ -21,6 +20,7 @@ from pgherd.errors import ManifestError
 from pgherd.facts.capacities import capacities
 from pgherd.facts.observed import Observed
 from pgherd.facts.verdicts import Outcome, Scope
+from pgjobs.image_defaults import IMAGE_PARAMETERS
 from pgjobs.wal_volume import Stage
 
 WORKERS = "autovacuum_max_workers"

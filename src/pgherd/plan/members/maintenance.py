@@ -12,7 +12,6 @@ from typing import Any
 
 from pgherd.api.conditions import ConditionType
 from pgherd.desired.patroni.dynamic_configuration import configuration_patch
-from pgherd.desired.patroni.image_defaults import IMAGE_SETTINGS
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.instances import Instance
@@ -30,6 +29,7 @@ from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import PatchDynamicConfiguration, RestartMember, Step, Wait
+from pgjobs.image_defaults import IMAGE_SETTINGS
 
 DEFAULT_LOOP_WAIT = IMAGE_SETTINGS["loop_wait"]
 RECHECK = 10.0

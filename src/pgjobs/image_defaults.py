@@ -1,4 +1,6 @@
-"""The image's initial dynamic configuration, to which keys removed from the manifest return (spec instance 2).
+"""The dynamic configuration with which the image starts a cluster (spec instance 2).
+
+The pod writes it at bootstrap. The operator returns a key to it when the key is removed from the manifest.
 
 ``max_connections`` is omitted. The image derives it from the pod's memory, which the operator does not know, so it
 returns to Patroni's default instead.
@@ -9,12 +11,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-IMAGE_SETTINGS: Mapping[str, Any] = {
-    "ttl": 30,
-    "loop_wait": 10,
-    "retry_timeout": 10,
-    "maximum_lag_on_failover": 33554432,
-}
+DEFAULT_TIMINGS = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10}
+"""Patroni's own defaults, in seconds."""
+IMAGE_SETTINGS: Mapping[str, Any] = {**DEFAULT_TIMINGS, "maximum_lag_on_failover": 33554432}
 IMAGE_PARAMETERS: Mapping[str, Any] = {
     "archive_mode": "on",
     "archive_timeout": "1800s",
