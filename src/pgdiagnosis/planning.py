@@ -13,6 +13,7 @@ from collections.abc import Iterable
 from pgdiagnosis.indexes import MAX_PARTITIONS
 from pgdiagnosis.plans import Plan, Reference, Table
 from pgdiagnosis.sql_text import identifier, qualified
+from pgjobs.sql_quoting import hex_literal
 
 PLANNABLE = re.compile(r"\s*\(*\s*(SELECT|WITH|UPDATE|DELETE|INSERT|MERGE)\b", re.IGNORECASE)
 TRUNCATED = 1000
@@ -51,7 +52,7 @@ def login(role: str, database: str) -> str:
     """
     return f"""
     SELECT coalesce(json_agg(rolsuper), '[]') FROM pg_roles, pg_database
-    WHERE rolname = {_literal(role)} AND datname = {_literal(database)} AND rolcanlogin AND rolconnlimit < 0
+    WHERE rolname = {hex_literal(role)} AND datname = {hex_literal(database)} AND rolcanlogin AND rolconnlimit < 0
         AND datallowconn AND NOT datistemplate AND datconnlimit = -1"""
 
 
@@ -64,7 +65,7 @@ def psql_script(text: str) -> str:
     if ";" in text or len(text.encode()) >= TRUNCATED or not PLANNABLE.match(text):
         return ""
     return f"""SET plan_cache_mode = force_generic_plan;
-    SELECT {_literal(f"PREPARE examined AS {text}")} \\gexec
+    SELECT {hex_literal(f"PREPARE examined AS {text}")} \\gexec
     SELECT '{EXPLAIN}) EXECUTE examined' || coalesce(
         (SELECT '(' || pg_catalog.string_agg('NULL', ', ') || ')' FROM pg_catalog.unnest(parameter_types)), '')
     FROM pg_catalog.pg_prepared_statements \\gexec
@@ -125,7 +126,7 @@ def references(schema: str, table: str) -> str:
     return f"""
     WITH RECURSIVE keys AS (
         SELECT k.oid, conrelid, confdeltype FROM pg_constraint AS k
-        WHERE contype = 'f' AND conparentid = 0 AND confrelid = to_regclass({_literal(qualified(schema, table))})
+        WHERE contype = 'f' AND conparentid = 0 AND confrelid = to_regclass({hex_literal(qualified(schema, table))})
         UNION SELECT k.oid, k.conrelid, k.confdeltype FROM keys JOIN pg_constraint AS k ON confrelid = keys.conrelid
         WHERE contype = 'f' AND conparentid = 0 AND keys.confdeltype = 'c')
     SELECT coalesce(json_agg(r), '[]') FROM (
@@ -152,9 +153,4 @@ def contradiction(table: Table, expression: str) -> str:
 
 
 def _array(names: Iterable[str]) -> str:
-    return f"ARRAY[{', '.join(map(_literal, dict.fromkeys(names)))}]::name[]"
-
-
-def _literal(text: str) -> str:
-    """Encode a text so that neither psql nor any setting of the session can interpret it."""
-    return f"pg_catalog.convert_from(pg_catalog.decode('{text.encode().hex()}', 'hex'), 'UTF8')"
+    return f"ARRAY[{', '.join(map(hex_literal, dict.fromkeys(names)))}]::name[]"

@@ -9,6 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import LiteralString
 
+from pgjobs.sql_quoting import literal
+
 OLD_LOCALES = "USE_OLD_LOCALES"
 """Variable with which Spilo sorts as glibc did before 2.28."""
 DIFFERS = "the image sorts text differently"
@@ -121,18 +123,12 @@ class SortOrder:
     def definition(self) -> str:
         """Return one line of SQL that prepares a session of another server for :meth:`difference`."""
         collation = self.collation
-        options = f"provider = {'icu' if collation.is_icu else 'libc'}, locale = {_literal(collation.locale)}"
+        options = f"provider = {'icu' if collation.is_icu else 'libc'}, locale = {literal(collation.locale)}"
         if collation.rules:
-            options += f", rules = {_literal(collation.rules)}"
+            options += f", rules = {literal(collation.rules)}"
         return f"DROP COLLATION IF EXISTS {_TRIED}; CREATE COLLATION {_TRIED} ({options})"
 
     def difference(self) -> str:
         """Return a query of one line, which names this order if its server has another one."""
         theirs = f"({self.collation.sorting(_TRIED)}) AS theirs (digest)"
-        return f"SELECT {_literal(str(self))} FROM {theirs} WHERE digest <> {_literal(self.digest)}"  # noqa: S608
-
-
-def _literal(text: str) -> str:
-    """Quote without line breaks, which end a statement in single-user mode."""
-    escaped = text.replace("\\", "\\\\").replace("'", "''").replace("\n", "\\n")
-    return f"E'{escaped}'"
+        return f"SELECT {literal(str(self))} FROM {theirs} WHERE digest <> {literal(self.digest)}"  # noqa: S608

@@ -8,6 +8,7 @@ from pgdiagnosis.causes import CLUSTER, Cause, Fix, Kind, set_field
 from pgdiagnosis.queries import CLIENT
 from pgdiagnosis.rules.comparison import MATTERS, MUCH, Comparison
 from pgdiagnosis.units import counted, duration, number
+from pgjobs.sql_quoting import readable_literal
 
 STORM = 10
 """New connections per second from which their cost matters."""
@@ -64,8 +65,8 @@ def _free(application: str) -> list[Fix]:
     """Return the fix that frees connections now. A pooler needs some, too."""
     if not application.isprintable() or "\\" in application:
         return []
-    name = application.replace("'", "''")
-    idle = f"{CLIENT} = '{name}' AND state = 'idle' AND state_change < now() - interval '5 s' AND usesysid > 10"
+    name = readable_literal(application)
+    idle = f"{CLIENT} = {name} AND state = 'idle' AND state_change < now() - interval '5 s' AND usesysid > 10"
     statement = f"SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE {idle}"  # noqa: S608 - quoted
     return [Fix(statement, "disconnects its idle sessions; the application must reconnect", "postgres")]
 

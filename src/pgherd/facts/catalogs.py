@@ -16,6 +16,7 @@ from pgherd.facts.ownership import TenantRecord
 from pgherd.facts.schemas import Installable
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.verifiers import Verifier
+from pgjobs.sql_quoting import identifier
 
 ROLE_FLAGS = ("SUPERUSER", "INHERIT", "CREATEROLE", "CREATEDB", "LOGIN", "REPLICATION", "BYPASSRLS")
 """The attributes of a role that are either set or not; each also exists with the prefix ``NO`` (spec api 4.4)."""
@@ -251,4 +252,4 @@ def setting_values(name: str, text: str) -> tuple[str, ...]:
 
 def path_text(schemas: Iterable[str]) -> str:
     """Return the search path with these schemas. :func:`setting_values` is the inverse."""
-    return ", ".join('"{}"'.format(schema.replace('"', '""')) for schema in schemas)
+    return ", ".join(map(identifier, schemas))

@@ -15,6 +15,7 @@ from psycopg import sql
 
 from pgherd_instance.replication import Session
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.sql_quoting import identifier
 
 
 class Kind(StrEnum):
@@ -121,7 +122,7 @@ def canonical(setting: str, value: str) -> str:
     """Return a setting's value in one spelling. PostgreSQL quotes the elements of some lists only where it must."""
     if not _is_list(setting):
         return value
-    return ", ".join('"' + element.replace('"', '""') + '"' for element in _elements(setting, value))
+    return ", ".join(map(identifier, _elements(setting, value)))
 
 
 def _is_list(setting: str) -> bool:

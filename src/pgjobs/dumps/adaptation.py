@@ -14,8 +14,8 @@ from msgspec import Struct
 
 from pgjobs import spilo_objects
 from pgjobs.dumps import column_versions, extensions, own_objects, triggers
-from pgjobs.dumps.names import NAME, identifier, unquoted
 from pgjobs.dumps.scripts import NO_COMMANDS, ScriptError, Statement
+from pgjobs.sql_quoting import NAME, identifier, unquoted
 
 TARGET = """
 SELECT json_build_object(

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from pgjobs.dumps.names import NAME
+from pgjobs.sql_quoting import NAME
 
 OPTION = "pg_attver"
 _SET_OPTIONS = re.compile(

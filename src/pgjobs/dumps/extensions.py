@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pgjobs.dumps import own_objects
-from pgjobs.dumps.names import identifier, literal
+from pgjobs.sql_quoting import ascii_literal, identifier
 
 HARMLESS = frozenset({
     "address_standardizer", "bloom", "btree_gin", "btree_gist", "citext", "cube", "dict_int", "earthdistance",
@@ -48,5 +48,10 @@ END"""
 def creation(name: str, schema: str, role: str) -> str:
     """Return a statement for a superuser. The role may then add rows to tables such as ``spatial_ref_sys``."""
     statement = f"CREATE EXTENSION {identifier(name)} SCHEMA {identifier(schema)} CASCADE"
-    block = _CREATE.format(name=literal(name), schema=literal(schema), role=literal(role), creation=literal(statement))
-    return f"DO {literal(block)}"
+    block = _CREATE.format(
+        name=ascii_literal(name),
+        schema=ascii_literal(schema),
+        role=ascii_literal(role),
+        creation=ascii_literal(statement),
+    )
+    return f"DO {ascii_literal(block)}"

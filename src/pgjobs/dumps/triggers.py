@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from pgjobs.dumps.names import NAME, literal
+from pgjobs.sql_quoting import NAME, ascii_literal
 
 SWITCH = re.compile(rf"ALTER TABLE (?P<table>{NAME}(\.{NAME})?) (?P<verb>DISABLE|ENABLE) TRIGGER ALL")
 _BLOCK = """
@@ -20,9 +20,9 @@ END"""
 
 def lookup(switch: re.Match[str]) -> str:
     """Return the statement that finds the table with the file's own ``search_path``."""
-    return f"SELECT pg_catalog.set_config('pgherd.table', {literal(switch['table'])}::regclass::oid::text, true)"
+    return f"SELECT pg_catalog.set_config('pgherd.table', {ascii_literal(switch['table'])}::regclass::oid::text, true)"
 
 
 def change(switch: re.Match[str], role: str) -> str:
     """Return the statement with which a superuser switches the triggers of that table, if the role owns it."""
-    return f"DO {literal(_BLOCK.format(role=literal(role), verb=switch['verb']))}"
+    return f"DO {ascii_literal(_BLOCK.format(role=ascii_literal(role), verb=switch['verb']))}"

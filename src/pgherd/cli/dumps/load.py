@@ -21,8 +21,8 @@ from pgherd.client.views.server_age import on_age, read_versions
 from pgherd.errors import PgherdError
 from pgherd.kube.conversation import Conversation, conversation
 from pgherd.kube.resources import PODS
-from pgjobs.dumps.names import unquoted
 from pgjobs.dumps.protocol import LoadArguments, LoadState
+from pgjobs.sql_quoting import unquoted
 
 
 async def load(invocation: Invocation, name: str, file: str, arguments: LoadArguments, *, yes: bool) -> None:

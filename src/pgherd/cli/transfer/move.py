@@ -21,6 +21,7 @@ from pgherd.errors import PgherdError
 from pgherd.facts.secret import Secret
 from pgjobs import Phase
 from pgjobs.keys import ADDED_USERS
+from pgjobs.sql_quoting import identifier
 
 
 class Move:
@@ -168,8 +169,7 @@ class Move:
         users = {role: flags for role, flags in hidden.items() if ROLE_NAME.fullmatch(role) and "." not in role}
         is_import = self._options.direction == "import"
         for role in sorted(hidden.keys() - users.keys() if is_import else hidden):
-            quoted = '"' + role.replace('"', '""') + '"'
-            fix = f"before the switch, run in psql at the target: \\password {quoted}"
+            fix = f"before the switch, run in psql at the target: \\password {identifier(role)}"
             output.note(f"the role {role} gets no password. To fix: {fix}", style="yellow")
         if not (users and is_import):
             return []

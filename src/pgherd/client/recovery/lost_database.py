@@ -13,11 +13,12 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from pgherd.client.queries import conninfo, rows
-from pgherd.client.recovery.transfer import Server, copy, identifier, literal, require_disk_space
+from pgherd.client.recovery.transfer import Server, copy, require_disk_space
 from pgherd.client.views.members import CONTAINER
 from pgherd.errors import PgherdError
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import PODS
+from pgjobs.sql_quoting import identifier, literal
 
 _SIZE = "SELECT pg_catalog.to_json(pg_catalog.pg_database_size(oid)) FROM pg_catalog.pg_database WHERE datname = {name}"
 # Dumps only the database's properties (encoding, owner, settings, privileges), as SQL for a single connection.

@@ -19,8 +19,9 @@ from datetime import datetime
 from typing import Any
 
 from pgherd.client.queries import conninfo
-from pgherd.client.recovery.transfer import SET_TIMEOUTS, Server, copy, identifier, literal, require_disk_space
+from pgherd.client.recovery.transfer import SET_TIMEOUTS, Server, copy, require_disk_space
 from pgherd.errors import PgherdError
+from pgjobs.sql_quoting import identifier, literal
 
 # The table, its partitions, and the dependent objects that may have been dropped with it.
 _TABLE = """

@@ -122,14 +122,3 @@ async def copy(source: Server, target: Server, dump: Sequence[str], first: str =
     if done.source is None:
         raise PgherdError(f"nothing was changed: psql in {target.pod} ended before it had read everything")
     return done.size
-
-
-def literal(text: str) -> str:
-    """Quote a string as an SQL literal."""
-    escaped = text.replace("\\", "\\\\").replace("'", "''")
-    return f" E'{escaped}'" if "\\" in text else f"'{escaped}'"
-
-
-def identifier(*names: str) -> str:
-    """Quote a name for SQL. In pg_dump's patterns, the quotes also disable wildcards."""
-    return ".".join('"' + name.replace('"', '""') + '"' for name in names)

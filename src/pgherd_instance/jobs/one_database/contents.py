@@ -9,14 +9,14 @@ from typing import NamedTuple
 
 from pgherd_instance.jobs.migration.login import Connection
 from pgjobs.dumps import extensions, own_objects
-from pgjobs.dumps.names import literal
+from pgjobs.sql_quoting import ascii_literal
 
 _OF_APPLICATION = f"""
 SELECT d.classid, d.objid, o.type, o.identity
 FROM pg_namespace n JOIN pg_depend d ON (refclassid, refobjid, deptype) = (n.tableoid, n.oid, 'n'),
   pg_identify_object(nullif(d.classid, 0), d.objid, 0) o
 WHERE nspname !~ '^(pg_|(information_schema|{own_objects.WORK_SCHEMAS})$)' AND o.type <> 'extension'
-  AND NOT (o.type IN ('function', 'view', 'type') AND o.identity ~ {literal(f"^({own_objects.HELPERS})([(]|$)")}
+  AND NOT (o.type IN ('function', 'view', 'type') AND o.identity ~ {ascii_literal(f"^({own_objects.HELPERS})([(]|$)")}
            AND nspowner IN (SELECT oid FROM pg_roles WHERE rolsuper))
   AND NOT (current_database() = 'postgres' AND o.identity ~ '^public[.]{own_objects.LOG_TABLES}$')
   AND NOT EXISTS (
@@ -34,13 +34,13 @@ BEGIN
   FOR item IN
     SELECT c.oid::regclass AS name, x.added FROM pg_extension, unnest(extconfig, extcondition) x (oid, added)
       JOIN pg_class c ON c.oid = x.oid JOIN pg_roles r ON r.oid = relowner
-    WHERE relkind = 'r' AND rolsuper AND extname IN ({", ".join(map(literal, sorted(extensions.HARMLESS)))})
+    WHERE relkind = 'r' AND rolsuper AND extname IN ({", ".join(map(ascii_literal, sorted(extensions.HARMLESS)))})
   LOOP
     EXECUTE format('DELETE FROM ONLY %s %s', item.name, item.added);
   END LOOP;
   PERFORM lo_unlink(oid) FROM pg_largeobject_metadata;
 END"""  # noqa: S608
-EMPTYING = f"DO {literal(_DROP)}"
+EMPTYING = f"DO {ascii_literal(_DROP)}"
 """Drops the application's objects, and its rows in tables such as ``spatial_ref_sys``.
 
 Schemas and extensions stay, because the manifest may have asked for them.
@@ -106,8 +106,8 @@ class Object(NamedTuple):
 def sharing(owner: str, stand_in: str) -> str:
     """Return the statement that lets the stand-in add to the owner's objects, with the owner's default privileges."""
     reserved = f"^(pg_|(information_schema|{'|'.join(own_objects.SCHEMAS)}|{own_objects.WORK_SCHEMAS})$)"
-    names = {"owner": literal(owner), "stand_in": literal(stand_in), "reserved": literal(reserved)}
-    return f"DO {literal(_SHARE.format(objects=_OF_APPLICATION, **names))}"
+    names = {"owner": ascii_literal(owner), "stand_in": ascii_literal(stand_in), "reserved": ascii_literal(reserved)}
+    return f"DO {ascii_literal(_SHARE.format(objects=_OF_APPLICATION, **names))}"
 
 
 def objects(connection: Connection) -> set[Object]:

@@ -14,8 +14,8 @@ from pgherd_instance.jobs.one_database.server import Server, output
 from pgjobs import spilo_objects
 from pgjobs.dumps import own_objects
 from pgjobs.dumps.column_versions import without_versions
-from pgjobs.dumps.names import identifier
 from pgjobs.dumps.protocol import DumpArguments, DumpFormat, DumpNotes
+from pgjobs.sql_quoting import identifier
 
 _OMITTED = ("--no-publications", "--no-subscriptions", "--no-tablespaces")
 _EXCLUDES_EXTENSIONS_SINCE = 170000

@@ -10,8 +10,8 @@ import re
 
 from pgherd_instance.jobs.one_database.session import LoadSession
 from pgherd_instance.postgres import sessions
-from pgjobs.dumps.names import literal
 from pgjobs.dumps.scripts import Statement
+from pgjobs.sql_quoting import ascii_literal
 
 _SETTABLE = """
 SELECT c.oid, format('%I.%I', nspname, relname), seqincrement
@@ -61,7 +61,7 @@ class Sequences:
         sequences = [self._unprotected.pop(oid) for oid in sorted(oids & self._unprotected.keys())]
         if sequences:
             rewrites = "".join(f"ALTER SEQUENCE {name} INCREMENT BY {step};" for name, step in sequences)
-            self._session.run_as_superuser(f"DO {literal(f'BEGIN {rewrites} END')}")
+            self._session.run_as_superuser(f"DO {ascii_literal(f'BEGIN {rewrites} END')}")
             self._positions |= {(name, step): self._position(name) for name, step in sequences}
 
     def _position(self, name: str) -> tuple[int, bool]:

@@ -19,6 +19,7 @@ from pgherd_instance.jobs.transfer.servers.sides import Database
 from pgherd_instance.postgres.obstacles import Obstacle
 from pgherd_instance.replication import publishable
 from pgherd_instance.system.errors import FixableError
+from pgjobs.sql_quoting import identifier
 from pgjobs.transfer import PREFIX
 
 # Of an extension's tables, only those that it marks as configuration hold user data, as in pg_dump.
@@ -161,12 +162,8 @@ def read(database: Database) -> list[Table]:
 
 def name_of(schema: str, relation: str) -> str:
     """Return a qualified name. PostgreSQL's own quoting depends on the keywords of its version."""
-    parts = (part if re.fullmatch("[a-z_][a-z0-9_]*", part) else _quoted(part) for part in (schema, relation))
+    parts = (part if re.fullmatch("[a-z_][a-z0-9_]*", part) else identifier(part) for part in (schema, relation))
     return ".".join(parts)
-
-
-def _quoted(name: str) -> str:
-    return '"' + name.replace('"', '""') + '"'
 
 
 @contextlib.contextmanager
