@@ -21,8 +21,6 @@ EXCLUSIVE = "AccessExclusiveLock"
 ALL, WRITES, ROWS = "reads and writes", "writes", "changes of some rows"
 INSERTS = "inserts"
 BLOCKS = {EXCLUSIVE: ALL} | dict.fromkeys(("ExclusiveLock", "ShareRowExclusiveLock", "ShareLock"), WRITES)
-OF_ROWS = ("RowExclusiveLock", "RowShareLock")
-"""Modes that block no client, but that every transaction with row locks has."""
 LOG_PRECISION = 0.001
 """The times of the log are cut to milliseconds, so several statements can seem to start together."""
 ENDED = "/0"

@@ -96,23 +96,17 @@ class PatroniClient:
         """
         return await self._object("PATCH", "/config", json=patch, headers={EXPECTED: expects} if expects else {})
 
-    async def switchover(self, leader: str, candidate: str, *, scheduled_at: str = "") -> str:
-        """Move leadership from ``leader`` to ``candidate``; Patroni refuses when ``leader`` is not the leader.
+    async def switchover(self, leader: str, candidate: str) -> str:
+        """Move leadership from ``leader`` to ``candidate``, wait for it, and return Patroni's message.
 
-        Without ``scheduled_at`` (``YYYY-MM-DDThh:mm+00``) it returns when the candidate leads. Returns Patroni's words.
+        Patroni refuses if ``leader`` is not the leader.
         """
         body = {"leader": leader, "member": candidate}
-        if scheduled_at:
-            body["scheduled_at"] = scheduled_at
         return await self._text("POST", "/switchover", json=body, timeout=SWITCHOVER_TIMEOUT)
 
     async def failover(self, candidate: str) -> str:
         """Promote ``candidate`` in a cluster without a healthy leader, and wait for it."""
         return await self._text("POST", "/failover", json={"candidate": candidate}, timeout=SWITCHOVER_TIMEOUT)
-
-    async def cancel_switchover(self) -> str:
-        """Cancel a scheduled switchover; 404 when there is none."""
-        return await self._text("DELETE", "/switchover")
 
     async def restart(self, *, only_if_pending: bool = True) -> str:
         """Restart this member's PostgreSQL, and wait for at most :data:`RESTART_TIMEOUT`.

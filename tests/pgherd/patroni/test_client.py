@@ -112,9 +112,6 @@ async def test_refusals_carry_patronis_message(clients: dict[str, PatroniClient]
     with pytest.raises(PatroniError) as caught:
         await clients[leader].reinitialize()
     assert caught.value.code == 503
-    with pytest.raises(PatroniError) as caught:
-        await clients[leader].cancel_switchover()
-    assert caught.value.code == 404
 
 
 @pytest.mark.cluster
@@ -151,15 +148,22 @@ async def test_no_failover_once_a_leader_takes_writes(clients: dict[str, Patroni
 
 
 @pytest.mark.cluster
-async def test_scheduled_switchover_is_seen_and_cancelled(clients: dict[str, PatroniClient]) -> None:
+async def test_a_switchover_that_a_user_has_scheduled_is_seen(
+    clients: dict[str, PatroniClient], members: tuple[PatroniMember, PatroniMember]
+) -> None:
     view = await settled(clients["demo-0"])
     assert view.leader is not None
     leader, replica = view.leader.name, next(m.name for m in view.members if not m.is_leader)
-    await clients[leader].switchover(leader, replica, scheduled_at="2099-01-01T00:00+00")
-    seen = (await settled(clients[leader], lambda view: view.scheduled_switchover is not None)).scheduled_switchover
+    url = f"http://127.0.0.1:{members[0].patroni_port}/switchover"
+    async with aiohttp.ClientSession(raise_for_status=True) as user:
+        await user.post(url, json={"leader": leader, "member": replica, "scheduled_at": "2099-01-01T00:00+00"})
+        try:
+            view = await settled(clients[leader], lambda view: view.scheduled_switchover is not None)
+        finally:
+            await user.delete(url)
+    seen = view.scheduled_switchover
     assert seen is not None
     assert (seen.at[:16], seen.leader, seen.candidate) == ("2099-01-01T00:00", leader, replica)
-    await clients[leader].cancel_switchover()
     await settled(clients[leader], lambda view: view.scheduled_switchover is None)
 
 
