@@ -35,7 +35,7 @@ class Entry:
 
 
 def manifest(backup: Backup, entries: Iterable[Entry]) -> Iterator[bytes]:
-    """The document, piece by piece."""
+    """Yield the backup manifest in chunks."""
     digest = hashlib.sha256()
     for piece in _body(backup, entries):
         digest.update(piece)

@@ -306,7 +306,7 @@ def read_sizes(chunks: Iterable[bytes]) -> Mapping[str, int]:
 def files_document(
     files: Iterable[File], parts: Iterable[tuple[str, Iterable[str]]], sizes: Mapping[str, int] | None = None
 ) -> Iterator[bytes]:
-    """``files_metadata.json``, piece by piece. ``parts`` has the name of each tar and the files in it."""
+    """Yield ``files_metadata.json`` in chunks. ``parts`` has the name of each tar and the files in it."""
     yield b'{"Files":{'
     yield from _pairs((f"/{file.name}", _facts(file)) for file in files)
     yield b'},"TarFileSets":{'

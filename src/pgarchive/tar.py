@@ -80,7 +80,7 @@ class Reader:
         return b"".join(self.pieces(count))
 
     def pieces(self, count: int) -> Iterator[memoryview]:
-        """The next ``count`` bytes, piece by piece. Raises Damaged when the stream ends before."""
+        """Yield the next ``count`` bytes in chunks. Raises Damaged if the stream ends early."""
         while count:
             piece = self.some(count)
             if not piece:

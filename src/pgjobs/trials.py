@@ -118,7 +118,7 @@ Run = Callable[[Start], Awaitable[str]]
 """Runs the command of a start with its input, and returns the standard error."""
 
 
-def is_tried(name: str) -> bool:
+def needs_trial(name: str) -> bool:
     return name.lower() in TRIED or "." in name
 
 

@@ -42,7 +42,7 @@ from pgherd.kube.resources import PODS
 from pgherd.postgres.connection import Address, connect, fetch
 from pgjobs.access_rules import FIELD, without_pam
 from pgjobs.client_trials import Findings, Session, judge_values, read_definitions, session_defaults, try_sessions
-from pgjobs.trials import NotTried, Parameters, Start, is_tried, refused_parameters, refused_rules
+from pgjobs.trials import NotTried, Parameters, Start, needs_trial, refused_parameters, refused_rules
 
 logger = logging.getLogger(__name__)
 
@@ -330,5 +330,5 @@ def _of_starts(parameters: Parameters) -> Parameters:
     return {
         name: value
         for name, value in parameters.items()
-        if (is_tried(name) or name.lower() in CHOICES) and "$(" not in value
+        if (needs_trial(name) or name.lower() in CHOICES) and "$(" not in value
     }

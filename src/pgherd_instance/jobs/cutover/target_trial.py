@@ -15,7 +15,7 @@ from pgherd_instance.postgres.obstacles import Obstacle
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgjobs.access_rules import FIELD
 from pgjobs.member_settings import SECTION
-from pgjobs.trials import LIBRARIES, NotTried, Start, is_tried, refused_parameters, refused_rules
+from pgjobs.trials import LIBRARIES, NotTried, Start, needs_trial, refused_parameters, refused_rules
 
 _PRELOADED = "shared_preload_libraries"
 
@@ -53,7 +53,7 @@ def _parameters(environment: Environment, shared: Mapping[str, Any]) -> dict[str
     local = (environment.user.get("postgresql") or {}).get("parameters") or {}
     asked = {**shared, _PRELOADED: "", **local}  # the pod overrides that one, with libraries that each version has
     asked.pop("huge_pages", None)  # the running server may hold them all
-    return {name: str(value) for name, value in asked.items() if is_tried(name) and value is not None}
+    return {name: str(value) for name, value in asked.items() if needs_trial(name) and value is not None}
 
 
 def _is_dropped(name: str, value: str, target: str) -> bool:

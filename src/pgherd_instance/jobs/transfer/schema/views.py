@@ -66,25 +66,25 @@ def require_refreshed(link: Link, skipped: Collection[str] = ()) -> None:
 
 def record_content(link: Link) -> None:
     """Record the state of the target's materialized views for :func:`unchanged`."""
-    link.target.state.views_at_switch.update(_states(link))
+    link.target.state.views_at_switch.update(_view_fingerprints(link))
 
 
 def unchanged(link: Link) -> set[str]:
     """Return the keys of those that were not refreshed since. On the way back, the source keeps its own content."""
     recorded = link.target.state.views_at_switch.all()
-    return {key for key, state in _states(link).items() if recorded.get(key) == state}
+    return {key for key, current in _view_fingerprints(link).items() if recorded.get(key) == current}
 
 
-def _states(link: Link) -> dict[str, str]:
+def _view_fingerprints(link: Link) -> dict[str, str]:
     """Return a fingerprint of each materialized view. A refresh gives a view a new file, or changes its rows."""
-    states = {}
+    fingerprints = {}
     for view in materialized(link):
         it = sql.Identifier(*view[:2])
         name = sql.Literal(it.as_string())
         # A view whose refresh was refused cannot be read.
         with contextlib.suppress(errors.ObjectNotInPrerequisiteState):
-            states[_key("MATERIALIZED VIEW", view)] = link.target.value(STATE, view=it, text=name)
-    return states
+            fingerprints[_key("MATERIALIZED VIEW", view)] = link.target.value(STATE, view=it, text=name)
+    return fingerprints
 
 
 def recomputed(source: Database) -> Iterator[Difference]:
