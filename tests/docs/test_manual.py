@@ -94,14 +94,11 @@ def test_manifests_are_valid() -> None:
 
 
 def test_operator_options_are_valid() -> None:
-    for _, text in examples("yaml"):
-        if options := "configuration:" in text and yaml.safe_load(text)["configuration"]:
-            document = {
-                "apiVersion": "acid.zalan.do/v1",
-                "kind": "OperatorConfiguration",
-                "metadata": {"name": "pgherd"},
-            }
-            pgherd("validate", "-f", "-", stdin=yaml.safe_dump(document | {"configuration": options}))
+    found = [yaml.safe_load(text)["configuration"] for _, text in examples("yaml") if "configuration:" in text]
+    assert any(found), "the manual has no example with operator options"
+    document = {"apiVersion": "acid.zalan.do/v1", "kind": "OperatorConfiguration", "metadata": {"name": "pgherd"}}
+    for options in filter(None, found):
+        pgherd("validate", "-f", "-", stdin=yaml.safe_dump(document | {"configuration": options}))
 
 
 def test_the_application_uses_the_secrets_of_its_cluster() -> None:

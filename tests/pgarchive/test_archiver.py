@@ -149,6 +149,7 @@ def test_a_standby_reads_from_a_bucket_that_it_may_not_list(standby: Path, stora
         Service.of(standby, variables).fetch(WAITING[1], standby / "pg_wal" / "RECOVERYXLOG", patiently=False)
     finally:
         storage.faults = Faults()
+    assert (standby / "pg_wal" / "RECOVERYXLOG").read_bytes() == (standby / "pg_wal" / WAITING[1]).read_bytes()
 
 
 def test_prefetched_wal_is_removed_when_the_server_streams(standby: Path, monkeypatch: pytest.MonkeyPatch) -> None:

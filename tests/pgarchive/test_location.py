@@ -17,6 +17,7 @@ from pgarchive.errors import ConfigurationError, Unavailable
 from pgarchive.location import locate
 from pgarchive.names import STATE_DIRECTORY
 from pgarchive.store import open_store
+from pgarchive.wal import open_archive
 from tests.support.stores.scripted_store import NEEDS_CHECKSUM, Fault, ScriptedStore, lacks_checksum, moved
 
 pytestmark = pytest.mark.xdist_group("scripted-store")
@@ -49,9 +50,18 @@ def test_a_protection_setting_for_another_store_is_ignored() -> None:
     open_store({**S3, "GCS_ENCRYPTION_KEY": "key", "S3_RETENTION_PERIOD": "-1"})
 
 
-def test_archiving_works_without_a_retention_lock() -> None:
+@pytest.mark.system
+def test_archiving_works_without_a_retention_lock(
+    scripted: tuple[ScriptedStore, dict[str, str]], tmp_path: Path
+) -> None:
     """The operator warns about it. Not archiving at all would be worse."""
-    open_store({**S3, "S3_RETENTION_PERIOD": "86400"})
+    _, variables = scripted
+    archive = open_archive({**variables, "S3_RETENTION_PERIOD": "86400"})
+    history = tmp_path / "00000002.history"
+    history.write_text("1\t0/3000000\tno recovery target specified\n")
+    archive.push(history)
+    archive.fetch(history.name, tmp_path / "fetched")
+    assert (tmp_path / "fetched").read_bytes() == history.read_bytes()
 
 
 def test_a_refused_setting_keeps_the_wal_and_is_reported(tmp_path: Path) -> None:
