@@ -25,6 +25,7 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import read_previous_data
 from pgherd.fields.operation_kinds import KINDS
 from pgherd.kube.resources import POSTGRES_OPERATIONS
+from pgherd.plan.steps import describe_impact
 
 PAUSE = 0.3
 """Polling interval in seconds."""
@@ -111,7 +112,8 @@ async def _preview(invocation: Invocation, name: str, manifest: Mapping[str, Any
         # The operation only starts a rotation. The operator finishes it like a scheduled one.
         if own or (operation.spec.action == "Rotate" and step.subject != written):
             does_something = True
-            output.say(f"{step.describe()}{'' if step.impact is Impact.NONE else f'   [{step.impact}]'}")
+            impact = "" if step.impact is Impact.NONE else f"   [{describe_impact(step.impact)}]"
+            output.say(f"{step.describe()}{impact}")
     writes = [item.step for item in ahead.steps if item.step.subject == written]
     output.say(f"outcome: {writes[-1].reason if writes else 'not known'}")
     if any(isinstance(step, PatchObject) and at_path(step.patch, "status.phase") == "Failed" for step in writes):

@@ -24,7 +24,7 @@ from pgherd.forecast.similar_steps import similar_steps
 from pgherd.kube.resources import resource_of
 from pgherd.plan.databases.access_steps import RevokePrivileges
 from pgherd.plan.plan import Plan
-from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wait, leaves
+from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wait, describe_impact, leaves
 from pgherd.plan.tenants.notices import DESTROYS_TENANT
 
 
@@ -186,8 +186,8 @@ def _impacts(steps: Sequence[Step]) -> dict[str, int]:
 def _noticed(facts: Mapping[str, Any]) -> str:
     """Summarize client impact and duration in one sentence."""
     counts = {**facts["impacts"], "revoked privileges": facts["revocations"]}
-    noticed = ", ".join(f"{impact} ({count})" for impact, count in counts.items() if count)
-    ends = facts["writePause"] and {Impact.AWAY, Impact.NO_STANDBY, Impact.READ_ONLY}.isdisjoint(facts["impacts"])
+    noticed = ", ".join(f"{describe_impact(impact)} ({count})" for impact, count in counts.items() if count)
+    ends = facts["writePause"] and {Impact.NO_MEMBERS, Impact.NO_STANDBY, Impact.READ_ONLY}.isdisjoint(facts["impacts"])
     pause = f"; writes pause for about {in_words(facts['writePause'])}" if ends else ""
     length = f"all steps together take about {in_words(facts['seconds'])}"
     if facts.get("faults") and not noticed:
@@ -257,7 +257,7 @@ def _print_table(steps: Sequence[Mapping[str, Any]], *, everything: bool) -> Non
     for number, group in groups.items():
         alike = f" and {len(group) - 1} like it" if len(group) > 1 else ""
         seconds = sum(step["seconds"] for step in group)
-        rows.append([number, group[0]["step"] + alike, group[0]["impact"], in_words(seconds)])
+        rows.append([number, group[0]["step"] + alike, describe_impact(group[0]["impact"]), in_words(seconds)])
     output.table(["#", "STEP", "IMPACT", "ABOUT"], rows)
     if len(rows) < len(steps):
         output.say(f"a plan with -o wide lists all {len(steps)} steps", style="dim")

@@ -31,6 +31,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.view import View
 from pgherd.plan.configuration_change import Consequence, Disruption, consequence
 from pgherd.plan.context import certificate_needs_no_group
+from pgherd.plan.steps import describe_impact
 from pgherd.plan.takeover import was_taken_over
 from pgherd.planning.options import AT_START, differing
 from pgherd.planning.passes import require_usable
@@ -253,7 +254,9 @@ def _print(facts: dict[str, Any], form: Format, *, reasons: bool) -> None:
         )
     if facts["steps"]:
         output.say()
-        rows = [[number, step["step"], step["impact"]] for number, step in enumerate(facts["steps"], 1)]
+        rows = [
+            [number, step["step"], describe_impact(step["impact"])] for number, step in enumerate(facts["steps"], 1)
+        ]
         output.table(["#", "STEP", "IMPACT"], rows)
     output.note(f"from {facts['from']} to {facts['to']}")
     for sentence in facts["notSeen"]:

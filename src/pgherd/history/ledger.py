@@ -164,7 +164,7 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
     @property
     def stopped(self) -> bool:
         """True if the entry left the cluster without members."""
-        return any(step.impact == Impact.AWAY for step in self.steps)
+        return any(step.impact == Impact.NO_MEMBERS for step in self.steps)
 
     @property
     def paused(self) -> float | None:

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pgdiagnosis.units import counted, number
 from pgherd.history import intent
 from pgherd.history.ledger import Cause, Entry, Origin, RecordedStep
+from pgherd.plan.steps import describe_impact
 
 SHOWN = 3
 """Number of changes that fit on one line."""
@@ -41,7 +42,7 @@ def impact(entry: Entry) -> str:
     """Say in a few words what clients noticed. Empty for a creation, which has no clients."""
     if entry.stopped:
         return "the database was stopped"
-    noticed = Counter(step.impact for step in entry.steps if step.noticeable)
+    noticed = Counter(describe_impact(step.impact) for step in entry.steps if step.noticeable)
     parts = [kind if count == 1 else f"{kind} ({count})" for kind, count in noticed.items()]
     if entry.paused:
         parts.append(f"writes paused {number(entry.paused)} s")

@@ -30,7 +30,7 @@ class Impact(StrEnum):
     OWNER = "another role owns the database, but not its tables"
     RESTART_REPLICA = "restart of a replica"
     FEWER_REPLICAS = "fewer replicas"
-    AWAY = "the database is away until it has members again"
+    NO_MEMBERS = "the database is away until it has members again"
     STOP_WRITES = "restart of the only standby: writes wait for it (synchronous_mode_strict)"
     NO_STANDBY = "an outage: synchronous_mode_strict stops all writes until there is a second member"
     READ_ONLY = "read-only mode: default_transaction_read_only stops all writes of ordinary sessions"
@@ -44,6 +44,17 @@ class Impact(StrEnum):
     def pauses_writes(self) -> bool:
         """True if no client can write during the step."""
         return self in (Impact.STOP_WRITES, Impact.RESTART_PRIMARY, Impact.SWITCHOVER)
+
+
+_REWORDED: dict[str, str] = {
+    Impact.NO_MEMBERS: "an outage: the database is stopped until it has members again",
+    Impact.PASSWORD: "the previous password is refused",
+}
+
+
+def describe_impact(stored: str) -> str:
+    """Return the text that users read for a value of :class:`Impact`. JSON and the history keep the value."""
+    return _REWORDED.get(stored, stored)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -117,7 +128,7 @@ class Apply(Step):
             return Impact.POOLER
         if not self.ends_replicas:
             return Impact.NONE
-        return Impact.FEWER_REPLICAS if self.manifest["spec"]["replicas"] else Impact.AWAY
+        return Impact.FEWER_REPLICAS if self.manifest["spec"]["replicas"] else Impact.NO_MEMBERS
 
     def describe(self) -> str:
         if not self.exists:

@@ -16,6 +16,7 @@ from pgherd.client.views.members import readable
 from pgherd.forecast.durations import in_words
 from pgherd.forecast.similar_steps import similar_steps
 from pgherd.history import sentences
+from pgherd.plan.steps import describe_impact
 from pgherd.ui.assets import ADDRESS
 from pgherd.ui.clock import span
 from pgherd.ui.page_request import Page, PageRequest, address
@@ -36,6 +37,7 @@ TEMPLATES.globals.update(
     readable=readable,
     shown_data_size=shown_data_size,
     in_words=in_words,
+    describe_impact=describe_impact,
     span=span,
     units=units,
     moment=lambda timestamp: datetime.fromtimestamp(timestamp, UTC),

@@ -42,7 +42,7 @@ def assert_plan_allowed(world: World, plan: Plan, *, deleting: bool) -> None:
     for step in plan.steps:
         if isinstance(step, Apply) and step.manifest["kind"] == "StatefulSet" and statefulset is not None:
             shrinks = step.manifest["spec"]["replicas"] < statefulset.spec.replicas
-            assert not shrinks or step.impact in (Impact.FEWER_REPLICAS, Impact.AWAY)
+            assert not shrinks or step.impact in (Impact.FEWER_REPLICAS, Impact.NO_MEMBERS)
     noticed = [step for step in plan.steps if step.impact not in (Impact.NONE, Impact.RELOAD)]
     assert deleting or len(noticed) <= 1, [step.describe() for step in noticed]
 

@@ -16,7 +16,7 @@ from tests.system.random_user.judge import wait_until_sound
 from tests.system.random_user.team import Team
 from tests.system.random_user.versions import CHECKOUT
 
-PAUSES_WRITES = re.compile(r"switchover|primary|only standby|is away")
+PAUSES_WRITES = re.compile(r"switchover|primary|only standby|is away|is stopped")
 """Impacts in a forecast that permit a restart or a change of the primary."""
 REPLICATION_LAG = 10
 """Seconds that the previous version may be behind after a logical upgrade."""

@@ -170,4 +170,4 @@ def test_at_most_one_step_is_visible_to_clients() -> None:
                 assert len(noticed) <= 1, noticed
                 applied = [step for step in made.steps if isinstance(step, Apply)]
                 fewer = [step for step in applied if step.manifest.get("spec", {}).get("replicas", 3) < 3]
-                assert all(step.impact in (Impact.FEWER_REPLICAS, Impact.AWAY) for step in fewer)
+                assert all(step.impact in (Impact.FEWER_REPLICAS, Impact.NO_MEMBERS) for step in fewer)
