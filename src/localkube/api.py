@@ -125,3 +125,13 @@ class Node(Protocol):
 
 Runner = Callable[[Api], Awaitable[None]]
 """A controller or a node: runs until cancelled. The Cluster starts it after the API answers, restarts none."""
+
+
+def find(api: Api, resource: str, namespace: str, name: str) -> Object | None:
+    """Return the object, or None if it does not exist."""
+    try:
+        return api.get(resource, namespace, name)
+    except Status as status:
+        if status.code == 404:
+            return None
+        raise

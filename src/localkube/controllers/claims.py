@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from localkube.api import Api, Event, Object, Status
+from localkube.api import Api, Event, Object, find
 from localkube.controllers.loop import Key, control
 from localkube.node import limited_volumes
 from localkube.node.volumes import claim_directory
@@ -52,12 +52,8 @@ class Claims:
 
     def reconcile(self, key: Key) -> None:
         namespace, name = key
-        try:
-            claim = self.api.get(CLAIMS, namespace, name)
-        except Status as status:
-            if status.code == 404:
-                return
-            raise
+        if (claim := find(self.api, CLAIMS, namespace, name)) is None:
+            return
         if claim["metadata"].get("deletionTimestamp"):
             self._release(claim)
         else:

@@ -15,7 +15,7 @@ from zoneinfo import ZoneInfo
 
 from cronsim import CronSim
 
-from localkube.api import Api, Object, Status
+from localkube.api import Api, Object, Status, find
 from localkube.controllers.job import RESOURCE as JOBS
 from localkube.controllers.job import outcome
 from localkube.controllers.loop import Key, control
@@ -39,12 +39,8 @@ class CronJobs:
 
     def reconcile(self, key: Key) -> float | None:
         """Return the seconds until the schedule must be checked again."""
-        try:
-            owner = self.api.get(RESOURCE, *key)
-        except Status as status:
-            if status.code == 404:
-                return None
-            raise
+        if (owner := find(self.api, RESOURCE, *key)) is None:
+            return None
         if is_terminating(owner):
             return None
         self._forget(owner)

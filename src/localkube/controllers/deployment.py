@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from localkube.api import Api, Object, Status
+from localkube.api import Api, Object, find
 from localkube.controllers.loop import Key, control
 from localkube.controllers.pods import (
     create_pod,
@@ -48,12 +48,8 @@ class Deployments:
 
     def reconcile(self, key: Key) -> float | None:
         """Returns the seconds until a rollout would be late, or until another pod is available."""
-        try:
-            owner = self.api.get(RESOURCE, *key)
-        except Status as status:
-            if status.code == 404:
-                return None
-            raise
+        if (owner := find(self.api, RESOURCE, *key)) is None:
+            return None
         if not is_terminating(owner):
             if fields := [name for name in UNSUPPORTED if owner["spec"].get(name)]:
                 message = f"localkube does not do {', '.join(fields)}; a real cluster does"

@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
-from localkube.api import Api, Event, Object, Status
+from localkube.api import Api, Event, Object, Status, find
 from localkube.controllers.loop import Key, control
 from localkube.controllers.pods import is_ready, is_terminating
 
@@ -45,29 +45,21 @@ class Endpoints:
 
     def reconcile(self, key: Key) -> None:
         what, namespace, name = key
-        service = self._get("services", namespace, name)
+        service = find(self.api, "services", namespace, name)
         if service is None:
-            if what == "gone" and self._get("endpoints", namespace, name):
+            if what == "gone" and find(self.api, "endpoints", namespace, name):
                 self.api.delete("endpoints", namespace, name)
             self._write_slices(namespace, name, [])
             return
         selector = service["spec"].get("selector")
         if selector and service["spec"].get("type") != "ExternalName":
             self._write(service, _subsets(service, self.api.list("pods", namespace, labels=selector)))
-        endpoints = self._get("endpoints", namespace, name)
+        endpoints = find(self.api, "endpoints", namespace, name)
         self._write_slices(namespace, name, _slices(service, endpoints) if endpoints else [])
-
-    def _get(self, resource: str, namespace: str, name: str) -> Object | None:
-        try:
-            return self.api.get(resource, namespace, name)
-        except Status as status:
-            if status.code == 404:
-                return None
-            raise
 
     def _write(self, service: Object, subsets: list[Object]) -> None:
         meta = service["metadata"]
-        existing = self._get("endpoints", meta["namespace"], meta["name"])
+        existing = find(self.api, "endpoints", meta["namespace"], meta["name"])
         if existing is None:
             metadata = {"name": meta["name"], "namespace": meta["namespace"], "labels": meta.get("labels") or {}}
             self.api.create("endpoints", {"metadata": metadata, "subsets": subsets})

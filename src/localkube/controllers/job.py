@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from localkube.api import Api, Object, Status
+from localkube.api import Api, Object, find
 from localkube.controllers.loop import Key, control
 from localkube.controllers.pods import (
     create_pod,
@@ -57,12 +57,8 @@ class Jobs:
 
     def reconcile(self, key: Key) -> float | None:
         """Returns the seconds until there is more to do, None if only an event can bring that."""
-        try:
-            job = self.api.get(RESOURCE, *key)
-        except Status as status:
-            if status.code == 404:
-                return None
-            raise
+        if (job := find(self.api, RESOURCE, *key)) is None:
+            return None
         if is_terminating(job):
             return None
         if outcome(job):

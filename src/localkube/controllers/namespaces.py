@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from localkube.api import Api, Event, Object, Status
+from localkube.api import Api, Event, Object, Status, find
 from localkube.controllers.garbage import served
 from localkube.controllers.loop import Key, control
 
@@ -29,12 +29,8 @@ class Namespaces:
 
     def reconcile(self, key: Key) -> None:
         (name,) = key
-        try:
-            namespace = self.api.get("namespaces", "", name)
-        except Status as status:
-            if status.code == 404:
-                return
-            raise
+        if (namespace := find(self.api, "namespaces", "", name)) is None:
+            return
         if namespace["metadata"].get("deletionTimestamp"):
             self._empty(namespace)
         elif not any(sa["metadata"]["name"] == "default" for sa in self.api.list("serviceaccounts", name)):

@@ -14,7 +14,7 @@ import copy
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from localkube.api import Api, Event, Object, Status
+from localkube.api import Api, Event, Object, Status, find
 from localkube.controllers.loop import Key, control
 from localkube.controllers.pods import is_finished, is_ready, is_terminating, reference_to, revision
 from localkube.controllers.recorder import Recorder
@@ -44,12 +44,8 @@ class StatefulSets:
     recorder: Recorder
 
     def reconcile(self, key: Key) -> None:
-        try:
-            owner = self.api.get(RESOURCE, *key)
-        except Status as status:
-            if status.code == 404:
-                return
-            raise
+        if (owner := find(self.api, RESOURCE, *key)) is None:
+            return
         pods = self._pods(owner)
         if not owner["metadata"].get("deletionTimestamp"):
             self._keep_claims(owner)

@@ -11,7 +11,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from localkube.api import Api, Object, Status
+from localkube.api import Api, Object, Status, find
 
 REFERENCE = re.compile(r"\$\$|\$\(([^()]*)\)")
 SUBSCRIPT = re.compile(r"(metadata\.(?:labels|annotations))\['(.*)'\]")
@@ -34,12 +34,8 @@ class Sources:
 
     def data(self, kind: str, name: str) -> dict[str, bytes] | None:
         """The keys of a Secret or ConfigMap (``secrets``, ``configmaps``), None if there is no such object."""
-        try:
-            obj = self.api.get(kind, self.pod["metadata"]["namespace"], name)
-        except Status as status:
-            if status.code == 404:
-                return None
-            raise
+        if (obj := find(self.api, kind, self.pod["metadata"]["namespace"], name)) is None:
+            return None
         if kind == "secrets":
             return {key: base64.b64decode(value) for key, value in (obj.get("data") or {}).items()}
         binary = {key: base64.b64decode(value) for key, value in (obj.get("binaryData") or {}).items()}
