@@ -27,7 +27,7 @@ test: ## run the checks and the quick tests; needs no root
 	$(BIN)/pytest --tier quick -n auto --dist loadgroup --junitxml build/durations/quick.xml $(PYTEST_ARGS) || failed=1; \
 	wait $$checks || { echo "The checks failed. To see why: make check"; failed=1; }; exit $$failed
 
-test-system: ## run the tests with clusters, browsers, other toolchains and released versions
+test-system: ## run the tests with clusters, browsers, other toolchains and earlier versions
 	@hack/environment.sh development
 	@# An area may have only long tests. pytest then exits with 5.
 	$(BIN)/pytest --tier system $(AREA:%=--area %) -n auto --dist loadgroup --durations 20 --junitxml build/durations/system.xml $(PYTEST_ARGS) \

@@ -1,7 +1,7 @@
 """Suggests plainer words. `make wording` runs it. It is advice, and fails no build.
 
 Only words that are wrong in any meaning are listed. They are also found inside names such as ``test_for_ever``. A line
-that must keep one, because it is a released name or a quotation, is listed in :data:`ALLOWED`.
+that must keep one, because it is a published name or a quotation, is listed in :data:`ALLOWED`.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ REPLACEMENTS = {
 """Alternatives of a regular expression → the words to use instead."""
 
 ALLOWED = re.compile(
-    r"""mend-indexes"""  # a released command of the database pod
+    r"""mend-indexes"""  # a published command of the database pod
     r"""|["'`]nobody["'`]"""  # the Unix account
     r"""|Cure: (?=\"|remove the annotation)"""  # conditions that version 0.1.0 wrote, and their test
 )

@@ -62,7 +62,7 @@ def read(stores: Sequence[Store]) -> History:
 
 
 def upload_unrecorded(store: Store, names: Iterable[str]) -> None:
-    """Store the names that a released pod has noted for the archive. Raises like :func:`upload`."""
+    """Store the names that a pod of an earlier version has noted for the archive. Raises like :func:`upload`."""
     for name in names:
         _create(store, f"{unrecorded.ABSENCES}/{name}", "")
 

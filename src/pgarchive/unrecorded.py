@@ -62,7 +62,7 @@ def complete_history(recorded: History, directories: Iterable[tuple[Contents, Co
 
 
 def history_of_windows(windows: Collection[Period]) -> History:
-    """Return the history for the recovery windows that a released image reports in place of one.
+    """Return the history for the recovery windows that an image of an earlier version reports in place of one.
 
     Two major versions cover the time before a rollback that was not recorded. The higher one has the clients' writes.
     """

@@ -40,7 +40,7 @@ COMMANDS = {
     "replay-tail": "pgherd_instance.jobs.promotion:main",
     "find-stop": "pgherd_instance.jobs.find_stop:main",
     "begin-timeline": "pgherd_instance.generations.timelines:main",
-    "upgrade": "pgherd_instance.jobs.released_commands:upgrade",
+    "upgrade": "pgherd_instance.jobs.earlier_commands:upgrade",
     "finish-upgrade": "pgherd_instance.jobs.upgrade.finish:main",
     "follow-upgrade": "pgherd_instance.jobs.logical_upgrade.rollback:main",
     "forget-upgrade": "pgherd_instance.jobs.logical_upgrade.preparation:clean_up",
@@ -55,7 +55,7 @@ COMMANDS = {
     "sampler": "pgherd_instance.sampler.main:main",
     "archive-offer": "pgherd_instance.sampler.replication.archive:main",
     "slow": "pgherd_instance.sampler.slow:main",
-    "transfer": "pgherd_instance.jobs.released_commands:transfer",
+    "transfer": "pgherd_instance.jobs.earlier_commands:transfer",
 }
 FATAL_COMMANDS = (
     "run", "clone-from-archive", "clone-from-primary", "from-archive", "post-init", "check-image", "check-extensions",

@@ -1,4 +1,4 @@
-"""``python -m pgherd_instance.supervise DATA PATRONI_YML``: the released name of the supervisor's process."""
+"""``python -m pgherd_instance.supervise DATA PATRONI_YML``: the published name of the supervisor's process."""
 
 import sys
 

@@ -10,7 +10,7 @@ submits it again.
 
 Each kind of request has structs for its arguments and its result, in the modules of this package. Either side may be
 of an earlier release: readers ignore unknown keys, a new field needs a default, and no field is ever renamed. A message
-is for people. Only :mod:`pgjobs.released` and :mod:`pgjobs.released_queries` take facts from sentences.
+is for people. Only :mod:`pgjobs.earlier_reports` and :mod:`pgjobs.earlier_queries` take facts from sentences.
 """
 
 from __future__ import annotations

@@ -100,7 +100,7 @@ def test_a_new_cluster_under_the_same_prefix_ends_the_previous_one(tmp_path: Pat
     assert refusal == Impossible("the cluster's latest data has no backup yet", Target(time=time_of(36)))
 
 
-def test_an_absence_that_a_released_pod_noted_is_read_back(tmp_path: Path) -> None:
+def test_an_absence_that_an_earlier_pod_noted_is_read_back(tmp_path: Path) -> None:
     store_rolled_back_upgrade(tmp_path / "wal", History())
     archive = open_archive({"WALG_FILE_PREFIX": f"{tmp_path}/wal/17"})
     switches.upload_unrecorded(archive.store, [absence(1, time_of(19), time_of(26))] * 2)

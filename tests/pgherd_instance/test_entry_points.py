@@ -25,7 +25,7 @@ RELEASED_COMMANDS = {
 }  # fmt: skip
 
 
-def test_every_released_command_has_its_function() -> None:
+def test_every_earlier_command_has_its_function() -> None:
     assert COMMANDS.keys() >= RELEASED_COMMANDS
     assert all(callable(pkgutil.resolve_name(target)) for target in COMMANDS.values())
 

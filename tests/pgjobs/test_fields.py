@@ -1,4 +1,4 @@
-"""Typed arguments and results travel with the JSON keys that released versions read and write."""
+"""Typed arguments and results travel with the JSON keys that earlier versions read and write."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ RELEASED = [
     (GuardArguments, {"message": "failed", "replicas": {}, "succeeded": False}),
     (LogArguments, {"lines": 200}),
     (ArchiveArguments, {"deleted": True}),
-    # Released pods decide by which keys are present.
+    # Pods of earlier versions decide by which keys are present.
     (SamplesArguments, {}),
     (SamplesArguments, {"seconds": 0, "at": 0, "statement": ""}),
     (SamplesArguments, {"seconds": 60, "trends": True}),

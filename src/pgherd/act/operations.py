@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime
 
-from pgherd.act import objects, released_pods
+from pgherd.act import earlier_pods, objects
 from pgherd.act.clients import Clients
 from pgherd.act.jobs import TIMEOUT
 from pgherd.api.operation import Phase
@@ -84,7 +84,7 @@ async def request_backup(kube: Kube, step: RequestBackup) -> None:
         raise Conflict(f"Pod {step.namespace}/{step.pod} was replaced; the next pass retries", code=409)
     try:
         if step.with_walg:
-            await released_pods.back_up_with_walg(kube, ref, step.request, TIMEOUT)
+            await earlier_pods.back_up_with_walg(kube, ref, step.request, TIMEOUT)
         else:
             await query(kube, ref, Request(kind=REQUEST_BACKUP, id=step.request))
     except JobError as error:

@@ -22,7 +22,7 @@ from pgherd.kube.client import Kube
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS, SECRETS
 from pgherd.plan.operations.steps import AbandonTransfer, RedirectSecrets, RunTransfer
-from pgjobs import ABANDON_TRANSFER, TRANSFER, Phase, Report, annotation_of, released
+from pgjobs import ABANDON_TRANSFER, TRANSFER, Phase, Report, annotation_of, earlier_reports
 from pgjobs.keys import REDIRECT, REDIRECT_DATABASES
 from pgjobs.transfer import Stage, TransferRequest
 
@@ -75,7 +75,9 @@ async def _start(kube: Kube, step: RunTransfer) -> None:
         else:
             return
     at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
-    report = released.encode(TRANSFER, Report(id=step.request.token, phase=Phase.UNSTARTED, message=problem, at=at))
+    report = earlier_reports.encode(
+        TRANSFER, Report(id=step.request.token, phase=Phase.UNSTARTED, message=problem, at=at)
+    )
     await kube.patch(ref, {"metadata": {"annotations": {annotation_of(TRANSFER): json.dumps(report)}}})
 
 

@@ -9,7 +9,7 @@ from pgherd import __version__
 from pgjobs.keys import RELEASE
 
 
-def released(definition: Mapping[str, Any], version: str = __version__) -> dict[str, Any]:
+def with_release(definition: Mapping[str, Any], version: str = __version__) -> dict[str, Any]:
     """A definition as it is applied: with the release that it is of."""
     metadata = definition["metadata"]
     annotations = {**metadata.get("annotations", {}), RELEASE: version}

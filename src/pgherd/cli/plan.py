@@ -162,7 +162,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
         "notices": [notice.message for notice in advice],
         "heldParameters": {fault.path: str(fault) for fault in (context.verdicts.refused_settings if context else ())},
         "notTried": result.untried,
-        "notHandled": [],  # every field is handled; released scripts may read the key
+        "notHandled": [],  # every field is handled; users' scripts may read the key
         "notSeen": [*session.unread.sentences, *result.blind, *result.forecast.unforeseen],
     }
 

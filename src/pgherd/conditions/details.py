@@ -41,14 +41,14 @@ def details_of(conditions: Iterable[Condition], kind: str) -> Details:
     by_type = {condition.get("type"): condition for condition in conditions}
     condition = by_type.get(kind, {})
     if not has_details(by_type.values()):
-        return _from_released_message(condition)
+        return _from_earlier_message(condition)
     try:
         return msgspec.convert(condition.get(DETAILS, {}), Details)
     except msgspec.ValidationError:
         return Details()
 
 
-def _from_released_message(condition: Condition) -> Details:
+def _from_earlier_message(condition: Condition) -> Details:
     message, reason = str(condition.get("message") or ""), condition.get("reason")
     failures = ("PostgreSQL does not start", "Kubernetes refuses", "CrashLoopBackOff", "ImagePullBackOff")
     fixes = ("To fix: ", "Cure: ") if reason == Reason.BLOCKED else ()

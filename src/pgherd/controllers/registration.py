@@ -20,7 +20,7 @@ from typing import Any
 
 from pgherd import __version__
 from pgherd.api.configuration.startup import DefinitionWait
-from pgherd.api.release import released
+from pgherd.api.release import with_release
 from pgherd.errors import Forbidden, KubernetesError, PgherdError
 from pgherd.facts import fingerprint
 from pgherd.facts.shared_objects import CustomResourceDefinition
@@ -59,7 +59,7 @@ async def _register(
 
     ``level``: at which a newer definition is logged.
     """
-    manifest = released(definition)
+    manifest = with_release(definition)
     ref = CUSTOM_RESOURCE_DEFINITIONS.of(manifest)
     current = await kube.find(ref)
     there = current.metadata.annotations if current is not None else {}

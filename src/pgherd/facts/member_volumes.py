@@ -3,9 +3,9 @@
 The operator cannot inspect a volume without starting PostgreSQL on it. So the last leader's claim gets a :class:`Mark`
 before that member stops (:mod:`pgherd.plan.volumes.last_leader`).
 
-Only this module uses the annotations of a mark. They must not change: users are told to remove them, and a released
-operator must still understand them after a downgrade. Released operators wrote subsets of them, which are read as the
-same marks. Pods never read them.
+Only this module uses the annotations of a mark. They must not change: users are told to remove them, and an
+operator of an earlier version must still understand them after a downgrade. Those operators wrote subsets
+of them, which are read as the same marks. Pods never read them.
 """
 
 from __future__ import annotations
@@ -134,7 +134,10 @@ def mark_changes(claim: PersistentVolumeClaim, mark: Mark | None) -> dict[str, s
 
 
 def _read_mark(ordinal: int, annotations: Mapping[str, str]) -> Mark | None:
-    """Decode a mark. Released operators wrote no number at hibernation, or at a deletion with member 0 leading."""
+    """Decode a mark.
+
+    Operators of earlier versions wrote no number at hibernation, or at a deletion with member 0 leading.
+    """
     number, starts_alone = annotations.get(LAST_LEADER_NUMBER, ""), ordinal == 0 and STARTS_ALONE in annotations
     if not number.isdecimal() and not starts_alone:
         return None

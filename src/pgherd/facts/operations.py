@@ -73,8 +73,8 @@ class PostgresOperation(View, frozen=True, kw_only=True):
         annotations, spec = self.metadata.annotations, self.spec
         # Commands of 0.3.0 set no annotation.
         name = re.escape(f"{spec.cluster}-{spec.action.lower()}-") + "[0-9a-f]{6}"
-        is_of_released_command = bool(spec.manifest_uid and re.fullmatch(name, self.metadata.name))
-        return (CREATED_BY in annotations or is_of_released_command) and LAST_APPLIED not in annotations
+        is_of_earlier_command = bool(spec.manifest_uid and re.fullmatch(name, self.metadata.name))
+        return (CREATED_BY in annotations or is_of_earlier_command) and LAST_APPLIED not in annotations
 
     @property
     def is_running(self) -> bool:

@@ -50,8 +50,8 @@ class PreviousData(Part, frozen=True, kw_only=True):
     def precedes_upgrade(self, running: str) -> bool:
         """True if this is the data from before an upgrade. ``running`` is the cluster's version, or empty if unknown.
 
-        Released pods do not report this, and no pod does after a second rollback. Then the versions tell. They never
-        decide whether data is deleted.
+        Pods of earlier versions do not report this, and no pod does after a second rollback. Then the versions tell.
+        They never decide whether data is deleted.
         """
         is_lower = self.version.isdecimal() and bool(running) and int(self.version) < int(running)
         return is_lower or not self.may_have_unique_rows

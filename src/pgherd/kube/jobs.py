@@ -10,7 +10,7 @@ from pgherd.errors import JobError, UnknownJob
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import Ref
-from pgjobs import SCRIPT, Answer, Request, released_queries
+from pgjobs import SCRIPT, Answer, Request, earlier_queries
 
 CONTAINER = "postgres"
 NOT_FOUND, UNKNOWN_COMMAND = 127, 2
@@ -44,14 +44,14 @@ async def submit(kube: Kube, pod: Ref[Any], request: Request, *, timeout: float 
 
 
 async def query(kube: Kube, pod: Ref[Any], request: Request, *, timeout: float = 60.0, reads: bool = False) -> Any:
-    """As :func:`submit`, for a query that released images answer with a command of their own."""
+    """As :func:`submit`, for a query that images of earlier versions answer with their own command."""
     try:
         return await submit(kube, pod, request, timeout=timeout, reads=reads)
     except UnknownJob:
-        command = Command(released_queries.command(request), CONTAINER, timeout=timeout, reads=reads)
+        command = Command(earlier_queries.command(request), CONTAINER, timeout=timeout, reads=reads)
     done = await execute(kube, pod, command)
     output, errors = (stream.decode("utf-8", "replace") for stream in (done.stdout, done.stderr))
-    answer = released_queries.answer(request.kind, done.exit_code, output, errors)
+    answer = earlier_queries.answer(request.kind, done.exit_code, output, errors)
     if answer.error:
         raise JobError(answer.error)
     return answer.result

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from pgherd.facts.key import Key
+from pgherd.history.earlier_entries import with_intent
 from pgherd.history.ledger import Entry
 from pgherd.history.pages import history_of, load, older
 from pgherd.history.recording import Times, rested
-from pgherd.history.released import with_intent
 from pgherd.kube.reader import Reader
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS
 

@@ -54,7 +54,7 @@ class Phase(StrEnum):
 
 @dataclass(frozen=True)
 class Journal:
-    """State of a switch. Its file must keep exactly the keys that :mod:`released` pods know.
+    """State of a switch. Its file must keep exactly the keys that earlier versions know.
 
     ``source`` and ``target`` are major versions, and ``identifiers`` their system identifiers. ``checkpoint`` is where
     the old primary stopped. ``keeper`` is the replica that keeps the old data. ``folders`` are the directories to swap.

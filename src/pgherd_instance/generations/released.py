@@ -1,10 +1,10 @@
 """The files that releases 30bddb0 and 01e084f5 keep on a volume. No other module knows them.
 
-They are also still written. A released member reads them from its leader during a rolling update, and from its own
-volume after the image was set back.
+They are also still written. A member of an earlier version reads them from its leader during a rolling update, and from
+its own volume after the image was set back.
 
-* ``pgherd.identifiers`` lists all system identifiers of the cluster. A released member does not join a leader whose
-  list lacks its own. A release writes the list into every directory that it swaps in.
+* ``pgherd.identifiers`` lists all system identifiers of the cluster. A member of an earlier version does not join a
+  leader whose list lacks its own. A release writes the list into every directory that it swaps in.
 * ``pgherd.replaced`` (01e084f5) names the data that a restore replaced while no server was running.
 * ``pgherd.returned`` (01e084f5) has the names of a rollback's records that the archive still lacks. It is only read.
 * ``journal.json`` has no key for the kind, and a release does not start if it has an unknown one.
@@ -41,7 +41,7 @@ def record_fields(read: Callable[[str], bytes], recorded: Mapping[str, Any]) -> 
 
 
 def write_files(data: Path, identifiers: Iterable[str], replaces: str, target_time: str) -> None:
-    """Write the fields of a record in the released form."""
+    """Write the fields of a record in the form of the earlier versions."""
     write_durably(data / IDENTIFIERS, "".join(f"{one}\n" for one in identifiers))
     if replaces:
         write_durably(data / REPLACED, json.dumps({"identifier": replaces, "moment": target_time}))

@@ -3,8 +3,8 @@
 PostgreSQL updates its control file before it replays WAL or accepts a connection. So an unchanged control file proves
 that this member wrote nothing, not even to the files that both directories share after an upgrade in place.
 
-No other member may have the new data. Replicas get it only from a running leader. But in a logical upgrade, one with a
-released image swaps in its copy at once, and may accept writes. So only a single member returns from that.
+No other member may have the new data. Replicas get it only from a running leader. But in a logical upgrade, one with an
+image of an earlier version swaps in its copy at once, and may accept writes. So only a single member returns from that.
 """
 
 from __future__ import annotations

@@ -41,7 +41,10 @@ class Record:
 
 
 UNCHECKED = "unchecked"
-"""A key of ``digests`` while the check after a restore is due. Released pods ignore a record with another field."""
+"""A key of ``digests`` while the check after a restore is due.
+
+Pods of earlier versions ignore a record with another field.
+"""
 MIXED = Record()
 """A repair has begun, so the unique indexes may have different orders."""
 

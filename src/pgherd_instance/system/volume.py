@@ -1,7 +1,7 @@
 """Every path on the data volume.
 
 All are siblings of the data directory: hard links and renames require one file system, and base backups, pg_rewind and
-upgrades touch only the data directory. Released volumes use these names.
+upgrades touch only the data directory. Existing volumes use these names.
 
 The supervisor imports this module, so it imports little.
 """
@@ -68,7 +68,7 @@ class VolumeLayout:
         """Return the directory for previous data, which is complete and shares no hard links.
 
         Another member has an equal or newer copy of a ``spare``. The name says so, because one rename must both keep
-        the data and prevent that it is swapped in, also by a released pod.
+        the data and prevent that it is swapped in, also by a pod of an earlier version.
         """
         return self.beside(f"{self.data.name}_{SPARE if spare else ''}{identifier}")
 

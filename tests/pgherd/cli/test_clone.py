@@ -1,4 +1,4 @@
-"""``pgherd clone`` and ``pgherd recover``, also under their released names ``observe`` and ``bring-back``."""
+"""``pgherd clone`` and ``pgherd recover``, also under their published names ``observe`` and ``bring-back``."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Entries are titled with the user's intent, also those that a released operator has written."""
+"""Entries are titled with the user's intent, also those that an operator of an earlier version has written."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from pgherd.facts.metadata import Metadata
 from pgherd.facts.operations import OperationStatus
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.history.causes import News, causes_of, handled
+from pgherd.history.earlier_entries import with_intent
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin, RecordedStep
 from pgherd.history.recording import Times, begin
-from pgherd.history.released import with_intent
 from pgherd.history.requests import note_results
 from pgherd.history.sentences import impact, outcome, reason, state, title
 from pgherd.plan.plan import Plan

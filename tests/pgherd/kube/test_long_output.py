@@ -26,7 +26,7 @@ PRINTED = "".join(f"{number + 1}\n" for number in range(300_000)).encode()
 RELEASED_JOB = f"""#!/bin/sh
 read -r _; echo '{{}}'; {PRINT}; echo '{{"result": "done"}}'
 """
-"""Exits after its last answer, as the program of released images does."""
+"""Exits after its last answer, as the program of images of earlier versions does."""
 
 
 @pytest.fixture
@@ -73,11 +73,11 @@ async def test_a_pipe_between_pods(kube: Kube) -> None:
     assert int(piped.target.stdout) == len(PRINTED + b"COMMIT")
 
 
-async def test_a_query_to_a_released_image(kube: Kube) -> None:
+async def test_a_query_to_an_earlier_image(kube: Kube) -> None:
     assert await submit(kube, POD, Request(kind="log")) == "done"
 
 
-async def test_a_stream_from_a_released_image(kube: Kube) -> None:
+async def test_a_stream_from_an_earlier_image(kube: Kube) -> None:
     async with conversation(kube, POD) as pod:
         await pod.ask(Request(kind="dump"))
         assert await pod.read(len(PRINTED)) == PRINTED

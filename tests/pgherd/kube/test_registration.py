@@ -13,7 +13,7 @@ import pytest
 from pgherd import __version__
 from pgherd.api.configuration.startup import DefinitionWait
 from pgherd.api.crd import crds
-from pgherd.api.release import released
+from pgherd.api.release import with_release
 from pgherd.controllers import registration
 from pgherd.controllers.registration import register
 from pgherd.facts import fingerprint
@@ -72,11 +72,11 @@ async def test_our_own_crds_do_not_count_as_overwritten(kube: Kube, caplog: pyte
 
 @pytest.mark.parametrize("version", ["0.0.9", "", "unknown"])
 async def test_an_older_crd_is_updated(kube: Kube, definition: dict[str, Any], version: str) -> None:
-    await kube.apply(CUSTOM_RESOURCE_DEFINITIONS, released(changed(definition), version))
+    await kube.apply(CUSTOM_RESOURCE_DEFINITIONS, with_release(changed(definition), version))
     await register(kube, [definition])
     found = await live(kube, definition)
     assert "fromTheFuture" not in fields_of(found)
-    assert found["metadata"]["annotations"][APPLIED] == fingerprint.intent(released(definition))
+    assert found["metadata"]["annotations"][APPLIED] == fingerprint.intent(with_release(definition))
 
 
 async def test_an_unmarked_crd_is_updated(kube: Kube, definition: dict[str, Any]) -> None:
@@ -175,6 +175,6 @@ async def test_a_newer_crd_stays(
     kube: Kube, definition: dict[str, Any], monkeypatch: pytest.MonkeyPatch, version: str
 ) -> None:
     monkeypatch.setattr(registration, "__version__", "0.1.0")
-    await kube.apply(CUSTOM_RESOURCE_DEFINITIONS, released(changed(definition), version))
+    await kube.apply(CUSTOM_RESOURCE_DEFINITIONS, with_release(changed(definition), version))
     await register(kube, [definition])
     assert "fromTheFuture" in fields_of(await live(kube, definition))

@@ -119,7 +119,7 @@ def warnings(planned: PlannedPass) -> list[str]:
     return [notice.message for notice in planned.advice if notice.reason == "NoConsent"]
 
 
-@pytest.mark.parametrize("is_released", [False, True], ids=["recorded", "written by a released version"])
+@pytest.mark.parametrize("is_released", [False, True], ids=["recorded", "written by an earlier version"])
 async def test_a_copied_manifest_leaves_the_secrets_of_the_original_alone(teams: list[Team], is_released: bool) -> None:
     prod, staging, _ = teams
     await prod.apply(prod.namespace)

@@ -1,4 +1,4 @@
-"""Plans one pass and reports its effects on pods and volumes, with this checkout or with a released commit.
+"""Plans one pass and reports its effects on pods and volumes, with this checkout or with an earlier version.
 
 A release runs this file as a program, with its own source and its own builders of test clusters. It answers one line of
 JSON for each line of its input. Both have only plain values, so that they mean the same in every commit.

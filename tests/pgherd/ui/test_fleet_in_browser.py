@@ -19,7 +19,7 @@ import yaml
 from playwright.sync_api import Browser, Page, expect
 
 from pgherd.api.crd import crds
-from pgherd.api.release import released
+from pgherd.api.release import with_release
 from pgherd.ui.pages.operations import OPERATIONS
 from tests.support.clients.browser import (
     MILLISECONDS,
@@ -93,7 +93,7 @@ def fleet(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Fleet, Any
         api = Api(server.url, server.token)
         for definition in crds():
             path = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{definition['metadata']['name']}"
-            api.apply(path, released(definition))
+            api.apply(path, with_release(definition))
         for number in range(NAMESPACES):
             api.call("POST", "/api/v1/namespaces", {"metadata": {"name": f"team-{number}"}})
         made = Fleet(api)

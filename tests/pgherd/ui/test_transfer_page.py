@@ -18,7 +18,7 @@ from pgherd.ui.permissions import RIGHTS, Offers
 from pgherd.ui.rendering import TEMPLATES
 from pgjobs import Phase, Report
 from pgjobs.differences import Comparison, Difference
-from pgjobs.released import NO_WAY_BACK
+from pgjobs.earlier_reports import NO_WAY_BACK
 from pgjobs.transfer import Stage, TransferRequest
 from pgjobs.transfer_progress import PAGE_SIZE, DatabaseProgress, Progress, TableProgress, Tables, TableState
 

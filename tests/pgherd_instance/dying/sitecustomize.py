@@ -11,7 +11,7 @@ when, _, phase = os.environ.get("PGHERD_TEST_DEATH", "").partition(":")
 if phase:
     try:
         from pgherd_instance.generations import journal
-    except ImportError:  # a released commit
+    except ImportError:  # an earlier version
         from pgherd_instance.upgrade import journal
 
     write = journal.write

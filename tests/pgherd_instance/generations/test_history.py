@@ -1,4 +1,4 @@
-"""The record in a data directory, and what it shares with released pods."""
+"""The record in a data directory, and what it shares with pods of earlier versions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A query has the same answer through the job protocol and through the command of released images."""
+"""A query has the same answer through the job protocol and through the command of images of earlier versions."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.system.paths import Paths
-from pgjobs import READ_ARCHIVE, READ_LOG, READ_SAMPLES, REQUEST_BACKUP, Answer, Request, released_queries
+from pgjobs import READ_ARCHIVE, READ_LOG, READ_SAMPLES, REQUEST_BACKUP, Answer, Request, earlier_queries
 from tests.pgherd_instance.environments import common
 
 
@@ -38,9 +38,9 @@ def by_protocol(pod: Paths, request: Request) -> Answer:
 
 
 def by_command(pod: Paths, request: Request) -> Answer:
-    program, *arguments = released_queries.command(request)
+    program, *arguments = earlier_queries.command(request)
     done = run(pod, program.removeprefix("pgherd-"), *arguments)
-    return released_queries.answer(request.kind, done.returncode, done.stdout, done.stderr)
+    return earlier_queries.answer(request.kind, done.returncode, done.stdout, done.stderr)
 
 
 def test_the_log(pod: Paths) -> None:

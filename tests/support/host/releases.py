@@ -1,4 +1,4 @@
-"""The sources of the released commits."""
+"""The sources of the earlier versions."""
 
 from __future__ import annotations
 

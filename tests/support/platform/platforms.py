@@ -25,7 +25,7 @@ from urllib.parse import urlsplit
 import yaml
 
 from pgherd.api.crd import crds
-from pgherd.api.release import released
+from pgherd.api.release import with_release
 from pgherd.facts.fingerprint import stamped
 from pgherd.kube.lock import LEADER
 from pgjobs.keys import OPERATOR_ADDRESS
@@ -236,7 +236,7 @@ class Platform(ABC):
 
 def install_definitions(api: Api, definitions: Sequence[Mapping[str, Any]] = ()) -> None:
     """Create or update the CRDs, by default those of this checkout."""
-    for definition in definitions or [stamped(released(one)) for one in crds()]:
+    for definition in definitions or [stamped(with_release(one)) for one in crds()]:
         path = f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{definition['metadata']['name']}"
         api.apply(path, definition)
 

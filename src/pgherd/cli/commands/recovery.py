@@ -148,7 +148,7 @@ def backups(
 
 
 def add_to(app: typer.Typer) -> None:
-    """Register the commands, and their released names as hidden aliases."""
+    """Register the commands, and their published names as hidden aliases."""
     for command in (backups, restore, clone, recover):
         app.command()(command)
     app.command("look", hidden=True)(clone)

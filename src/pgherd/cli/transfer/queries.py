@@ -25,7 +25,7 @@ from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgherd.kube.resources import PODS
-from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER, released
+from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER, earlier_reports
 from pgjobs.transfer import CompareResult, Stage, TransferRequest
 
 CHECKED_WITHIN = 600.0
@@ -55,7 +55,7 @@ async def check(
     request = request_for(state.direction, state.request.id, section)
     request = msgspec.structs.replace(request, stage=Stage.FOLLOW)
     arguments = arguments_of(request, session.namespace, state.name, url, apps)
-    findings = released.check_result(await _submit(session, state, CHECK_TRANSFER, arguments, CHECKED_WITHIN))
+    findings = earlier_reports.check_result(await _submit(session, state, CHECK_TRANSFER, arguments, CHECKED_WITHIN))
     route = redirect.Route.of(state.direction, session.namespace, state.name, url, findings.databases)
     found = applications.review(apps if route.databases else (), route, state.name, findings.staying)
     notes = [*findings.notes, *found.notes, *([NOT_COMPARED] if findings.differences is None else [])]

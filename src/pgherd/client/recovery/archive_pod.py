@@ -19,7 +19,7 @@ from pgherd.errors import KubernetesError, NotFound, PgherdError
 from pgherd.facts.pods import Pod, troubles
 from pgherd.kube.client import LogOptions
 from pgherd.kube.resources import PODS, POSTGRESQLS, STATEFUL_SETS
-from pgjobs import READ_ARCHIVE, Request, released_queries
+from pgjobs import READ_ARCHIVE, Request, earlier_queries
 from pgjobs.queries import ArchiveArguments, ArchiveEntry
 
 READER = "archive"
@@ -54,9 +54,7 @@ async def read_archives(
         owned = {"apiVersion": "acid.zalan.do/v1", "kind": POSTGRESQLS.kind, "name": name, "uid": owner.metadata.uid}
         metadata["ownerReferences"] = [owned]
     # A pod has no standard input, and its image may be of any release.
-    command = released_queries.command(
-        Request.of(READ_ARCHIVE, ArchiveArguments(deleted=deleted or earlier, copy=copy))
-    )
+    command = earlier_queries.command(Request.of(READ_ARCHIVE, ArchiveArguments(deleted=deleted or earlier, copy=copy)))
     template = members["template"]["spec"]
     manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(template, command)}
     await session.kube.create(PODS, manifest)
@@ -66,7 +64,7 @@ async def read_archives(
     finally:
         await session.kube.delete(PODS.at(session.namespace, reader), grace=0)
     if _exit_code(ended) != 0:
-        reason = released_queries.error_in(last) or "; ".join(troubles(ended)) or ended.status.message
+        reason = earlier_queries.error_in(last) or "; ".join(troubles(ended)) or ended.status.message
         raise PgherdError(f"the archive of {name} cannot be read: {reason}")
     archives: list[ArchiveEntry] = json.loads(last)
     return archives

@@ -1,7 +1,7 @@
 """Archives the latest WAL before a restore to a recent time.
 
-An idle primary archives nothing, and released images archive only complete segments. So the primary commits and
-switches segments first. The archive then has the segment within seconds.
+An idle primary archives nothing, and images of earlier versions archive only complete segments. So the primary commits
+and switches segments first. The archive then has the segment within seconds.
 """
 
 from __future__ import annotations

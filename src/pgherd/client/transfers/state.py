@@ -20,8 +20,8 @@ from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import PostgresOperation
 from pgherd.plan.operations import transfer
 from pgjobs import TRANSFER, Phase, Report
+from pgjobs.earlier_reports import transfer_result
 from pgjobs.keys import TRANSFER_COMPLETED
-from pgjobs.released import transfer_result
 from pgjobs.transfer import Stage, TransferRequest, TransferResult
 
 Say = Callable[[str], None]

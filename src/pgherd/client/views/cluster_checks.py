@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from pgherd.api.crd import crds
-from pgherd.api.release import released
+from pgherd.api.release import with_release
 from pgherd.api.types import KUBERNETES_VERSIONS
 from pgherd.client.objects import conditions_of
 from pgherd.client.permissions import Right, is_served, may
@@ -54,7 +54,7 @@ async def installation(session: Session) -> AsyncIterator[Check]:
     """Check the API server's version and the CRDs. Raises PgherdError if the server is unreachable."""
     yield _version(await session.kube.server_version(), session.server)
     for definition in crds():
-        yield await _definition(session, definition["metadata"]["name"], fingerprint.intent(released(definition)))
+        yield await _definition(session, definition["metadata"]["name"], fingerprint.intent(with_release(definition)))
 
 
 def _version(text: str, server: str) -> Check:

@@ -1,7 +1,7 @@
 """Compares the CPU and memory of templates and pods, to find the changes that need no new pod.
 
-The template digest covers resources, and released pods carry it. So the StatefulSet lists the earlier digests that
-differ from its own only in CPU and memory. A pod with such a digest can be resized in place.
+The template digest covers resources, and pods of earlier versions carry it. So the StatefulSet lists the earlier
+digests that differ from its own only in CPU and memory. A pod with such a digest can be resized in place.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ from pgherd.plan.operations.pod_job import SILENT_FOR, is_silent, only_checks
 from pgherd.plan.operations.progress import RECHECK
 from pgherd.plan.operations.steps import GiveUp
 from pgherd.plan.steps import PatchObject, Step, Wait
-from pgjobs import UPGRADE, Goal, Phase, Report, Request, annotation_of, released
+from pgjobs import UPGRADE, Goal, Phase, Report, Request, annotation_of, earlier_reports
 
 SHOWN_FOR = timedelta(seconds=2)
 """A deleted operation stays this long after its end, so that a command that follows it reads the result."""
@@ -90,7 +90,7 @@ def _release_when_done(cluster: Cluster, operation: PostgresOperation, stray: Se
 
 
 def _preparing_job(member: Instance) -> Report | None:
-    report = released.decode(member.annotations.get(annotation_of(UPGRADE), ""))
+    report = earlier_reports.decode(member.annotations.get(annotation_of(UPGRADE), ""))
     is_reachable = member.running and not member.lost and not member.terminating
     return report if is_reachable and report is not None and report.phase in (Phase.CHECK, Phase.READY) else None
 
@@ -108,7 +108,7 @@ def _is_stray(cluster: Cluster, report: Report, continuing: Sequence[PostgresOpe
 
 def _belongs_to(report: Report, operation: PostgresOperation) -> bool:
     uid, name = report.id.partition("/")[2], operation.metadata.name
-    return uid == operation.metadata.uid if uid else _operation_name(report) in (name, f"{name}{released.FIRST}")
+    return uid == operation.metadata.uid if uid else _operation_name(report) in (name, f"{name}{earlier_reports.FIRST}")
 
 
 def _operation_name(report: Report) -> str:

@@ -90,7 +90,7 @@ def _switch(cluster: Cluster, operation: PostgresOperation) -> Switch | None:
         return None
     report = report_on(cluster, operation, begun)
     is_done = report is not None and report.phase is JobPhase.DONE
-    # 0.3.0 has not recorded the identifier, and a released pod loses its report when it is replaced.
+    # 0.3.0 has not recorded the identifier, and a pod of an earlier version loses its report when it is replaced.
     has_swapped = report is None and operation.stage is not StageName.PREPARING and kept_already(cluster, "restore")
     is_committed = is_replaced(cluster, begun) or is_done or ("replaces" not in begun.before and bool(has_swapped))
 

@@ -75,7 +75,7 @@ class Switch:
 
     @cached_property
     def report(self) -> Report | None:
-        """A released pod or Spilo's loses its report when it is replaced, and so does a new volume."""
+        """A pod of Spilo or of an earlier version loses its report when it is replaced, and so does a new volume."""
         return report_on(self.cluster, self.operation, self.begun, check=self.is_check or only_checks(self.operation))
 
     @property

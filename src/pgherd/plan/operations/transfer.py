@@ -35,8 +35,8 @@ from pgherd.plan.steps import Step
 from pgjobs import TRANSFER, Report
 from pgjobs import Phase as JobPhase
 from pgjobs.differences import unaccepted
+from pgjobs.earlier_reports import transfer_result
 from pgjobs.keys import TRANSFER_ABANDONED, TRANSFER_COMPLETED, TRANSFER_ID, TRANSFER_MOVED
-from pgjobs.released import transfer_result
 from pgjobs.transfer import Stage, TransferRequest
 
 ACTIONS = ("Import", "Export")
@@ -47,7 +47,10 @@ SWITCHED, BACK = "switched", "back"
 END = "end"
 """Step that is recorded when the section is removed. A later section belongs to the next transfer."""
 OF_CLUSTER = 8
-"""Characters at the start of an id that identify the cluster. The ids of released operators have no others."""
+"""Characters at the start of an id that identify the cluster.
+
+The ids of operators of earlier versions have no others.
+"""
 NAMED = 10
 """Differences that the status names."""
 TOO_LATE = "not cancelled, because the switch came first"
@@ -77,7 +80,7 @@ def next_id(
 def request_of(action: str, identifier: str, section: Transfer | None, operation_uid: str = "") -> TransferRequest:
     """Return the request for the pod, without the URL. Its ``token`` changes with the section.
 
-    For a section without newer fields, the token is the one that released operators and commands compute.
+    For a section without newer fields, the token is the one that earlier versions compute.
     """
     request: dict[str, Any] = {"id": identifier[:OF_CLUSTER], "direction": action.lower(), "stage": "end"}
     if section is not None:

@@ -150,8 +150,9 @@ def _is_due(observed: Observed, leader: Instance) -> bool:
 def _mark_of(observed: Observed, leader: Instance) -> Mark:
     """Return the mark that overrules all others. They may remain from earlier deletions.
 
-    Member 0 gets the lowest such number, so that it loses to a later mark of a released operator, which is a timeline.
-    Other members get at least their timeline, which tells this deletion's mark from an earlier one of the same member.
+    Member 0 gets the lowest such number, so that it loses to a later mark of an operator of an earlier version, which
+    is a timeline. Other members get at least their timeline, which tells this deletion's mark from an earlier one of
+    the same member.
     """
     number = observed.volumes.winning_number(leader.ordinal)
     if leader.ordinal == 0:

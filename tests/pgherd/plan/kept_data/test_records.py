@@ -130,7 +130,7 @@ def test_a_copy_that_was_given_up_is_deleted_when_its_pod_returns() -> None:
 
 
 def test_the_operation_stands_in_for_a_record_that_was_never_written() -> None:
-    """A released operator has restored the cluster, or this one may not patch claims."""
+    """An operator of an earlier version has restored the cluster, or this one may not patch claims."""
     step = {"name": "restore beside the present data", "before": {"member": ONE, "replaces": OLD}}
     status = RUNNING | {"phase": "Succeeded", "completionTime": "2026-03-02T11:59:45Z", "steps": [step]}
     restored, move = operation("Restore", "restored", status=status, at="latest"), operation("Move")
@@ -196,7 +196,7 @@ def test_the_report_of_a_released_upgrade_is_copied_with_its_expiry() -> None:
 
 
 @pytest.mark.parametrize("noted", ["2025-03-02T12:00:00Z", "2026-01-01", "yesterday", "9999-12-31T23:59:59Z"])
-@pytest.mark.parametrize("record", [None, UNIQUE], ids=["released operator", "recorded"])
+@pytest.mark.parametrize("record", [None, UNIQUE], ids=["earlier operator", "recorded"])
 def test_an_earlier_success_lets_nothing_expire(record: Any, noted: str) -> None:
     made = planned([LEADER, keeps(REPLICA, superseded="true")], record, metadata=success(noted))
     assert lines(made, "version") == []

@@ -22,7 +22,7 @@ def reports(member: One, phase: str, at: str, job: str = JOB, goal: str | None =
     [("11:59:30", "pause", False), ("11:59:00", "pause", True), ("11:59:00", None, False), ("11:49:00", None, True)],
 )
 def test_a_silent_job_is_submitted_again(at: str, goal: str | None, is_submitted: bool) -> None:
-    """A released pod reports no goal, and has no heartbeat."""
+    """A pod of an earlier version reports no goal, and has no heartbeat."""
     made = steps([reports(LEADER, "check", at, goal=goal), REPLICA], begun("check", since="11:40:00"))
     assert (START in made) is is_submitted
 

@@ -138,7 +138,7 @@ def test_exclusions_and_accepted_differences_reach_the_pod() -> None:
 
 
 def test_a_section_without_newer_fields_keeps_its_released_token() -> None:
-    """Otherwise an update of the operator would restart the worker, and a released command would miss its reports."""
+    """Otherwise an update would restart the worker, and a command of an earlier version would miss its reports."""
     assert request_of("Import", "abc", Transfer.model_validate(SECTION), "uid").token == "d2b0d10143fb541d"
 
 
@@ -164,7 +164,7 @@ def test_each_import_of_a_cluster_has_its_own_names() -> None:
     first, second, released = new_id(2), new_id(5), transfer_id("u", "Import")
     assert len({first, second, released}) == 3
     tokens = {request_of("Import", one, None, "uid").token for one in (first, released)}
-    assert len(tokens) == 1, "a released command finds the reports"
+    assert len(tokens) == 1, "a command of an earlier version finds the reports"
 
 
 @pytest.mark.parametrize("identifier", [transfer_id("u", "Import"), transfer_id("u", "Import", 2)])

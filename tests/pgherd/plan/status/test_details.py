@@ -1,4 +1,4 @@
-"""Programs get the same facts from the details of a condition as from the message of a released operator."""
+"""Programs get the same facts from the details of a condition as from the message of an earlier version."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, One
 
 
 def pruned(status: dict[str, Any]) -> dict[str, Any]:
-    """Return the status as a released CRD stores it."""
+    """Return the status as a CRD of an earlier version stores it."""
     kept = [{key: value for key, value in one.items() if key != DETAILS} for one in status["conditions"]]
     return {**status, "conditions": kept}
 

@@ -61,7 +61,7 @@ def test_only_the_named_data_goes(
     assert f"with the system identifier {named}, because the user has given it up" in caplog.text
 
 
-def test_a_released_operator_names_nothing_and_means_all(layout: InstanceLayout, generations: list[Path]) -> None:
+def test_an_earlier_operator_names_nothing_and_means_all(layout: InstanceLayout, generations: list[Path]) -> None:
     for data in generations:
         keep(layout, data)
     delete(layout, DeletionArguments())

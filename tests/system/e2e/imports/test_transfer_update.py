@@ -44,7 +44,7 @@ def pgherd_import(machine: LocalkubePlatform, version: Path, *words: str) -> str
 
 
 def has_new_worker(cluster: Cluster) -> bool:
-    """The released worker's report lacks this field."""
+    """The earlier worker's report lacks this field."""
     annotations = (pod["metadata"].get("annotations", {}) for pod in cluster.pods().values())
     return any("no_way_back" in one.get("pgherd.io/transfer", "") for one in annotations)
 

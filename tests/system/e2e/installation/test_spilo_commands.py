@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd.act.released_pods import AS_POSTGRES, BACK_UP
+from pgherd.act.earlier_pods import AS_POSTGRES, BACK_UP
 from pgherd.facts.volume_layout import VolumeLayout
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.platform.clusters import Cluster

@@ -1,4 +1,4 @@
-"""The ways in which a cell fails. A test of a released version names the one that it expects."""
+"""The ways in which a cell fails. A test of an earlier version names the one that it expects."""
 
 
 class CommitsDiscarded(AssertionError):

@@ -46,7 +46,7 @@ def test_a_lossless_rollback_never_loses_a_row(shared: Platform, new_cluster: Ca
 
 
 @pytest.mark.needs("faults")
-def test_nothing_is_promised_for_a_released_operator() -> None:
+def test_nothing_is_promised_for_an_earlier_operator() -> None:
     with platform({}) as machine:
         run_operator(machine, release(machine.home / "release", "2654055f"))
         cluster = upgraded_logically(machine, Cluster(machine.api, "acid-promised"))

@@ -1,4 +1,4 @@
-"""Jobs between this checkout and the released commits, each of which runs its own code as operator or in the pods."""
+"""Jobs between this checkout and the earlier versions, each of which runs its own code as operator or in the pods."""
 
 from __future__ import annotations
 
@@ -171,7 +171,7 @@ def test_a_logical_upgrade_of_replicas_waits_for_the_new_image(machine: Localkub
 
 
 @pytest.mark.parametrize(("operator", "pods"), [(SECOND, SECOND), (VERSION_0_2, VERSION_0_2), (SECOND, "")])
-def test_a_logical_upgrade_that_the_released_operator_began(
+def test_a_logical_upgrade_that_the_earlier_operator_began(
     machine: LocalkubePlatform, operator: str, pods: str
 ) -> None:
     cluster, _ = mixed(machine, operator=operator, pods=pods, postgresql=SERVER)
@@ -220,7 +220,7 @@ def test_the_commits_that_a_released_upgrade_lost_are_reported_and_kept(machine:
 
 
 @pytest.mark.parametrize("replaced_after", ["check", "done"])
-def test_an_upgrade_whose_released_pod_is_replaced_meanwhile(machine: LocalkubePlatform, replaced_after: str) -> None:
+def test_an_upgrade_whose_earlier_pod_is_replaced_meanwhile(machine: LocalkubePlatform, replaced_after: str) -> None:
     cluster, _ = mixed(machine, operator=SECOND, pods=SECOND, postgresql=SERVER, numberOfInstances=1)
     ((pod, uid),) = cluster.uids().items()
     with cluster.connect() as session:
@@ -242,7 +242,7 @@ def test_an_upgrade_whose_released_pod_is_replaced_meanwhile(machine: LocalkubeP
 
 @pytest.mark.parametrize(("operator", "pods"), [("", SECOND), (SECOND, "")], ids=["released-pods", "new-pods"])
 def test_an_import(machine: LocalkubePlatform, operator: str, pods: str) -> None:
-    """The released operator and command line begin it. The command line then has the operator's version."""
+    """The earlier operator and command line begin it. The command line then has the operator's version."""
     spec = {"numberOfInstances": 1, "users": {"app": []}, "databases": {}}
     name, login = "app.acid-mixed.credentials.postgresql.acid.zalan.do", {"username": "app", "password": PASSWORD}
     machine.api.call("POST", f"{machine.core}/secrets", {"metadata": {"name": name}, "stringData": login})

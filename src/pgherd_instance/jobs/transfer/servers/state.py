@@ -1,6 +1,6 @@
 """Every fact that a transfer stores in a database: its type, which side has it, and when.
 
-The keys and their texts are a released format. A running transfer must survive an update, so they never change.
+The keys and their texts are a published format. A running transfer must survive an update, so they never change.
 """
 
 from __future__ import annotations

@@ -33,7 +33,7 @@ ON CONFLICT (key) DO UPDATE SET value = excluded.value"""
 FUNCTION: LiteralString = "CREATE OR REPLACE FUNCTION {function}() RETURNS void LANGUAGE sql AS {body}"
 FUNCTIONS = "SELECT proname::text, prosrc FROM pg_proc WHERE pronamespace = to_regnamespace(%s)::oid AND "
 COMMENT = "-- "
-RELEASED_SECRET = "password"
+EARLIER_SECRET = "password"
 
 
 @dataclass(frozen=True)
@@ -127,7 +127,7 @@ def keep_in_catalog(session: Session, name: str) -> None:
         if present:
             session.execute(sql.SQL("LOCK TABLE {}.state").format(schema))
             values = present.starting_with("")
-            values.pop(RELEASED_SECRET, None)
+            values.pop(EARLIER_SECRET, None)
             session.execute(sql.SQL("DROP TABLE {}.state").format(schema))
         else:
             session.execute(sql.SQL("CREATE SCHEMA IF NOT EXISTS {}").format(schema))

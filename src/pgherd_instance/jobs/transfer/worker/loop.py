@@ -39,7 +39,7 @@ from pgherd_instance.jobs.transfer.worker.observer import Observation, Observer
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
 from pgjobs.differences import Difference
-from pgjobs.released import NO_WAY_BACK
+from pgjobs.earlier_reports import NO_WAY_BACK
 from pgjobs.transfer import Stage
 
 logger = logging.getLogger(__name__)

@@ -1,4 +1,4 @@
-"""Volumes that the released commits wrote, and released pods on today's volumes after an image was set back."""
+"""Volumes that earlier versions wrote, and their pods on today's volumes after an image was set back."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def wait_for_replication(pods: Pods, pod: Pod) -> None:
 @pytest.mark.parametrize("then", ["rollback", "confirm"])
 @pytest.mark.parametrize("release", WITHOUT_HISTORY)
 def test_a_rolling_update_during_an_unconfirmed_upgrade(pods: Pods, sources: Sources, release: str, then: str) -> None:
-    """The rollback happens halfway through the update, so a released member has to join today's leader."""
+    """The rollback happens halfway through the update, so a member of an earlier version has to join today's leader."""
     scope = f"{then}-{release}"
     first, second = both = cluster(pods, scope, 2, SOURCE, TARGET, **image(pods, sources[release]))
     assert upgrade(first, 2) == ""
@@ -115,7 +115,7 @@ def test_a_rolling_update_during_an_unconfirmed_upgrade(pods: Pods, sources: Sou
         return
     name_data(pods, scope, reported["identifier"])
     wait("the previous version serves", lambda: serves(second, SOURCE), *both)
-    wait("the released member follows", lambda: follows(first, SOURCE), *both)
+    wait("the earlier member follows", lambda: follows(first, SOURCE), *both)
     is_sound(second, SOURCE)
     replace_image(pods, first, sources[TODAY])
     wait("it follows again", lambda: follows(first, SOURCE), *both)

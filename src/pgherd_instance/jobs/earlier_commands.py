@@ -20,7 +20,7 @@ from pgherd_instance.jobs import caller, main, runner
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Goal, Phase, Request
 from pgjobs.cutover import CutoverArguments, RestoreArguments, UpgradeArguments
-from pgjobs.released import TRANSFER_MODES
+from pgjobs.earlier_reports import TRANSFER_MODES
 from pgjobs.transfer import TransferRequest
 
 logger = logging.getLogger(__name__)

@@ -1,8 +1,8 @@
 """Translates requests for pods that lack the job protocol: those of earlier releases, and Spilo's.
 
 Upgrades use the Zalando operator's interface (spec lifecycle 6.4). The program runs in the background, and logs to
-``last_upgrade.log``. pgherd's images publish their progress themselves (:mod:`pgjobs.released`). Spilo's script only
-writes that log, so the operator publishes for it.
+``last_upgrade.log``. pgherd's images publish their progress themselves (:mod:`pgjobs.earlier_reports`). Spilo's script
+only writes that log, so the operator publishes for it.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.jobs import CONTAINER
 from pgherd.kube.resources import Ref
-from pgjobs import Goal, Phase, Report, Request, released
+from pgjobs import Goal, Phase, Report, Request, earlier_reports
 from pgjobs.cutover import CutoverArguments, RestoreArguments, UpgradeArguments
+from pgjobs.earlier_queries import error_in
 from pgjobs.keys import CRITICAL_OPERATION, UPGRADE_SCRIPT_REPORT, WALG_BACKUP
-from pgjobs.released_queries import error_in
 
 BY_SCRIPT = "by its script"
 """Output that identifies an image whose script does not report its progress."""
@@ -92,7 +92,7 @@ SIGNALS = {
     Goal.CANCEL: 'exec python3 "$program" --give-up',
 }
 """Scripts that change the goal of a running job."""
-TRANSFER_MODES = {kind: mode for mode, kind in released.TRANSFER_MODES.items()}
+TRANSFER_MODES = {kind: mode for mode, kind in earlier_reports.TRANSFER_MODES.items()}
 
 
 async def submit(kube: Kube, pod: Ref[Any], request: Request, timeout: float) -> Any:
@@ -116,7 +116,7 @@ async def submit(kube: Kube, pod: Ref[Any], request: Request, timeout: float) ->
 
 
 def _variables(request: Request) -> dict[str, str]:
-    name = released.name_of(request.id, request.goal)
+    name = earlier_reports.name_of(request.id, request.goal)
     return {"version": shlex.quote(request.arguments_as(CutoverArguments).version), "operation": shlex.quote(name)}
 
 
@@ -139,7 +139,9 @@ async def _start(kube: Kube, pod: Ref[Any], request: Request, timeout: float) ->
         message = (
             "the image's own script has no check-only mode; it checks when the upgrade starts, before any downtime"
         )
-    await _publish(kube, pod, Report(id=released.name_of(request.id, request.goal), phase=phase, message=message))
+    await _publish(
+        kube, pod, Report(id=earlier_reports.name_of(request.id, request.goal), phase=phase, message=message)
+    )
 
 
 def _restore_options(request: Request) -> tuple[list[str], str]:
@@ -160,7 +162,7 @@ def _upgrade_options(request: Request) -> tuple[list[str], str]:
 
 async def publish_script_progress(kube: Kube, pod: Ref[Any], job: str, timeout: float) -> None:
     """Copy the progress of Spilo's script to the pod's annotation."""
-    name = released.name_of(job, None)
+    name = earlier_reports.name_of(job, None)
     answer = await _as_postgres(kube, pod, READ.format(operation=shlex.quote(name)), timeout)
     state, _, line = (part.strip() for part in answer.partition("\n"))
     phase, message = {
@@ -179,7 +181,7 @@ async def back_up_with_walg(kube: Kube, pod: Ref[Any], request: str, timeout: fl
 
 
 async def _publish(kube: Kube, pod: Ref[Any], report: Report) -> None:
-    annotations = {UPGRADE_SCRIPT_REPORT: json.dumps(released.encode(pgjobs.UPGRADE, report))}
+    annotations = {UPGRADE_SCRIPT_REPORT: json.dumps(earlier_reports.encode(pgjobs.UPGRADE, report))}
     labels = {CRITICAL_OPERATION: "true" if report.phase is Phase.RUN else None}
     await kube.patch(pod, {"metadata": {"annotations": annotations, "labels": labels}})
 
@@ -187,7 +189,7 @@ async def _publish(kube: Kube, pod: Ref[Any], report: Report) -> None:
 async def _transfer(kube: Kube, pod: Ref[Any], request: Request, timeout: float) -> Any:
     if refusal := request.arguments.get("refusal"):
         raise JobError(refusal)
-    for key, ability in released.IGNORED_IN_TRANSFERS.items():
+    for key, ability in earlier_reports.IGNORED_IN_TRANSFERS.items():
         if request.arguments.get(key):
             fix = "update the cluster to pgherd's image of this release, or remove the exclusion"
             raise JobError(f"the image of {pod} cannot {ability}. To fix: {fix}")

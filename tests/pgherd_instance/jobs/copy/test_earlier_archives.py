@@ -1,4 +1,4 @@
-"""Today's clones restore archives that the released commits wrote, each time with the rows of that time."""
+"""Today's clones restore archives that the earlier versions wrote, each time with the rows of that time."""
 
 from __future__ import annotations
 

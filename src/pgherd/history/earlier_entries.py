@@ -1,4 +1,4 @@
-"""Recovers the intent of entries from released operators, which recorded only differences and steps."""
+"""Recovers the intent of entries from operators of earlier versions, which recorded only differences and steps."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The reports of the releases before this protocol. Their pods write them, and their operators and commands read them.
 
-A released report has ``operation`` or ``token`` instead of an id, no goal, and its result at the top level. A pod adds
-these keys to each report, so both kinds of readers understand it.
+A report of an earlier version has ``operation`` or ``token`` instead of an id, no goal, and its result at the top
+level. A pod adds these keys to each report, so both kinds of readers understand it.
 """
 
 from __future__ import annotations
@@ -23,11 +23,14 @@ TRANSFER_MODES = {"start": TRANSFER, "check": CHECK_TRANSFER, "compare": COMPARE
 IGNORED_IN_TRANSFERS = {"exclude_schemas": "exclude schemas", "exclude_tables": "exclude tables"}
 """Arguments without which ``transfer.sh`` would move something else than requested → what it cannot do."""
 NO_WAY_BACK = "there is no way back: "
-"""Precedes the reason in the message of a switched transfer. Released commands look for it, so pods still write it."""
+"""Precedes the reason in the message of a switched transfer.
+
+Commands of earlier versions look for it, so pods still write it.
+"""
 
 
 def name_of(job: str, goal: Goal | None) -> str:
-    """Return the released name of a job. An operation's job has the id ``NAME/UID``, and releases used its name."""
+    """Return a job's name in earlier reports. An operation's job has the id ``NAME/UID``, and they have ``NAME``."""
     name, has_uid, _ = job.partition("/")
     return f"{name}{FIRST}" if has_uid and goal is Goal.CHECK else name
 
@@ -49,7 +52,10 @@ def decode(text: str) -> Report | None:
 
 
 def transfer_result(report: Report) -> TransferResult:
-    """Read the result of a transfer. A released pod has the reason against the way back only in its message."""
+    """Read the result of a transfer.
+
+    A pod of an earlier version has the reason against the way back only in its message.
+    """
     result = report.result_as(TransferResult)
     if result.no_way_back is not None:
         return result
@@ -57,7 +63,7 @@ def transfer_result(report: Report) -> TransferResult:
 
 
 def check_result(answer: Mapping[str, Any]) -> CheckResult:
-    """Read the check of a transfer. A released pod has the databases that stay only in a note."""
+    """Read the check of a transfer. A pod of an earlier version has the databases that stay only in a note."""
     result = msgspec.convert(answer, CheckResult)
     if "staying" in answer:
         return result
