@@ -19,7 +19,7 @@
     ├── JobError                    a database pod refused a request
     │   └── UnknownJob              its image does not know the request
     ├── CloudError                  a cloud provider's API refused, or cannot be asked
-    ├── Fenced                      leadership is no longer certain; nothing may be written
+    ├── NotLeading                  leadership is no longer certain; nothing may be written
     └── LocalError                  the embedded default: port taken, library missing, disk full
 
 No message holds a secret. A message names the object and, where there is one, the cure.
@@ -148,7 +148,7 @@ class CloudError(PgherdError):
     """A cloud provider refused, cannot be asked, or does not know the volume."""
 
 
-class Fenced(PgherdError):
+class NotLeading(PgherdError):
     """This process is not, or not certainly, the leader."""
 
 

@@ -29,7 +29,7 @@ from functools import partial
 from queue import SimpleQueue
 from typing import Any, NoReturn, ParamSpec, TypeVar
 
-from pgherd.errors import Fenced
+from pgherd.errors import NotLeading
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -132,11 +132,11 @@ async def computed(function: Callable[P, T], *args: P.args, **kwargs: P.kwargs) 
 
 
 async def watch(lanes: Sequence[Lane] = (SMALL_CLUSTERS, LARGE_CLUSTERS, FORECASTS)) -> NoReturn:
-    """Raise Fenced once a lane hangs. Otherwise an operator that cannot work would keep its Lease."""
+    """Raise NotLeading once a lane hangs. Otherwise an operator that cannot work would keep its Lease."""
     while True:
         await asyncio.sleep(min(lane.patience for lane in lanes) / 4)
         for lane in lanes:
             if lane.hangs:
-                raise Fenced(
+                raise NotLeading(
                     f"a computation for {lane.name} has not ended in {lane.patience:g} s; the work was stopped"
                 )

@@ -94,7 +94,7 @@ class Options:
 
 
 async def run(options: Options) -> None:
-    """Run until SIGTERM or SIGINT; raises Fenced when leadership is lost, ManifestError for a bad configuration.
+    """Run until SIGTERM or SIGINT; raises NotLeading when leadership is lost, ManifestError for a bad configuration.
 
     Raises PgherdError at once for a ``listen`` that cannot be read.
     """
@@ -126,7 +126,7 @@ async def _operate(kube: Kube, options: Options) -> None:
     followed = (POSTGRESQLS, *CHILDREN, *OPTIONAL, *on_request(config), NODES, LOGIN_REQUESTS)
     caches = Caches(config.kubernetes.cluster_name_label, followed)
     async with session() as http:
-        writing = kube.fenced(election.fence, caches)
+        writing = kube.guarded(election.guard, caches)
         recorder = Recorder(writing, election.settings.identity)
         named = NamedObjectsReader(kube, namespace, in_pod=kube.connection.credentials.in_pod, caches=caches)
         teams = TeamsReader(kube, http, namespace)
@@ -160,7 +160,7 @@ async def _follow_nodes(controller: Controller, election: Election, environment:
     caches, kube = controller.observer.caches, controller.clients.kube
 
     def leads() -> bool:
-        return election.fence.holds
+        return election.guard.holds
 
     async with asyncio.TaskGroup() as group:
         group.create_task(SilentNodes(caches, kube, controller.reporter, controller.is_managed, leads).run())
@@ -175,8 +175,8 @@ async def _admit(kube: Kube, election: Election, live: LiveConfiguration, enviro
         from pgherd.admission.webhook import Webhook, WebhookSettings
 
         settings = WebhookSettings.from_environment(environment, election.settings.namespace)
-        writing, controller_id = kube.fenced(election.fence), environment.get("CONTROLLER_ID", "")
-        await Webhook(settings, kube, writing, lambda: election.fence.holds, live, controller_id).run()
+        writing, controller_id = kube.guarded(election.guard), environment.get("CONTROLLER_ID", "")
+        await Webhook(settings, kube, writing, lambda: election.guard.holds, live, controller_id).run()
 
 
 def _binding(kube: Kube, options: Options, config: OperatorConfiguration) -> Binding | None:

@@ -27,9 +27,12 @@ class Clients:
     running: RunningStep = field(default_factory=RunningStep, repr=False)
 
     def check_leadership(self) -> None:
-        """Raise Fenced unless this process is certainly the leader. Call it before changing Patroni or a database."""
-        if self.kube.fence is not None:
-            self.kube.fence.check()
+        """Raise NotLeading unless this process is certainly the leader.
+
+        Call it before changing Patroni or a database.
+        """
+        if self.kube.guard is not None:
+            self.kube.guard.check()
 
 
 @dataclass(frozen=True)

@@ -34,7 +34,7 @@ from pgherd.act.ebs import Ebs
 from pgherd.act.outcome import Failure, LeftOut, Outcome
 from pgherd.act.patroni_state import release_lock
 from pgherd.act.releases import confirm_release
-from pgherd.errors import Fenced, PgherdError
+from pgherd.errors import NotLeading, PgherdError
 from pgherd.patroni.client import Members
 from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.children.pooler_settings import ConfigurePooler
@@ -87,7 +87,7 @@ Interruption = RestartMember | RecreatePod | Switchover | Failover | TakeOver | 
 
 
 async def act(plan: Plan, clients: Clients, target: Target, starting: Watcher) -> Outcome:
-    """Run all sections. Raises only Fenced and CancelledError."""
+    """Run all sections. Raises only NotLeading and CancelledError."""
     done: list[Step] = []
     failures: dict[str, tuple[Failure, ...]] = {}
     skipped: list[str] = []
@@ -127,7 +127,7 @@ async def _run_section(
                 await confirm_release(clients.kube, target.observed, step)
             with clients.running.of(step):
                 await _run(step, clients, target)
-        except Fenced:
+        except NotLeading:
             raise
         except PgherdError as error:
             failures.append(Failure(step, error))

@@ -14,7 +14,7 @@ import msgspec
 
 from pgherd.act import jobs
 from pgherd.desired import redirect
-from pgherd.errors import Fenced, JobError, PgherdError
+from pgherd.errors import JobError, NotLeading, PgherdError
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.jobs import URL
 from pgherd.facts.secret import Secret
@@ -103,7 +103,7 @@ async def _abandon(kube: Kube, step: AbandonTransfer) -> None:
             request = arguments.as_job(ABANDON_TRANSFER)
             await jobs.submit(kube, PODS.at(step.namespace, step.member), request, ABANDONED_WITHIN)
             problem = ""
-        except Fenced:
+        except NotLeading:
             raise
         except PgherdError as error:
             problem = str(error)

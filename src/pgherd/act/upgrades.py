@@ -9,7 +9,7 @@ from functools import partial
 from pgherd.act import jobs, objects
 from pgherd.act.poolers import PauseFor, Replacement
 from pgherd.act.waiting import becomes_true, note_server, other_data_has_stopped
-from pgherd.errors import Fenced, JobError, PatroniError, PgherdError, Unreachable
+from pgherd.errors import JobError, NotLeading, PatroniError, PgherdError, Unreachable
 from pgherd.facts.jobs import job_report
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import PODS
@@ -67,7 +67,7 @@ async def _name_in_etcd(kube: Kube, step: NameData, identifier: str) -> None:
     for member in step.writers or ():
         try:
             await jobs.submit(kube, PODS.at(step.namespace, member), request)
-        except Fenced:
+        except NotLeading:
             raise
         except PgherdError as error:
             failure = JobError(f"{step.describe()}: {error}") if isinstance(error, JobError) else error

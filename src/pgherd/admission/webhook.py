@@ -24,7 +24,7 @@ from aiohttp.web_response import Response
 from pgherd.admission.certificate import Certificate, make, stored, use
 from pgherd.admission.review import Policy, answer
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.errors import Fenced, NotFound, PgherdError
+from pgherd.errors import NotFound, NotLeading, PgherdError
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS, VALIDATING_WEBHOOKS
 from pgherd.lanes import COSTLY_BYTES, computed, metered
@@ -115,7 +115,7 @@ class Webhook:
             if certificate != self._used:
                 use(self._tls, certificate)
                 self._used = certificate
-        except Fenced:
+        except NotLeading:
             pass  # the new leader will do it
         except PgherdError as error:
             logger.warning("webhook: %s; will retry", error)

@@ -23,7 +23,7 @@ from pgherd.act.patroni_state import release_lock
 from pgherd.controllers.current import CLUSTER
 from pgherd.controllers.report import Reporter
 from pgherd.desired.databases.rotation import NEXT_PASSWORD
-from pgherd.errors import Fenced, PgherdError
+from pgherd.errors import NotLeading, PgherdError
 from pgherd.facts.draining_nodes import shut_down
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
@@ -87,7 +87,7 @@ class DeadLeaders:
             self.stream_ends.note(change.old, new, datetime.now(UTC))
 
     async def run(self) -> None:
-        """Work until cancelled. Raises Fenced."""
+        """Work until cancelled. Raises NotLeading."""
         await work(self.queue, self._check, WORKERS)
 
     async def _check(self, key: Key) -> None:
@@ -96,7 +96,7 @@ class DeadLeaders:
         try:
             if resource is not None and self.is_managed(resource):
                 await self._release(resource)
-        except Fenced:
+        except NotLeading:
             raise
         except PgherdError as error:
             seconds = self.queue.retry(key, at_least=getattr(error, "retry_after", None) or 0.0)

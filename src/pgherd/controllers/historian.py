@@ -20,7 +20,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.controllers.forecasts import Forecasts
 from pgherd.controllers.report import is_transient
 from pgherd.controllers.write_pauses import WritePauses
-from pgherd.errors import AlreadyExists, Fenced, Forbidden, Invalid, NotFound, PgherdError
+from pgherd.errors import AlreadyExists, Forbidden, Invalid, NotFound, NotLeading, PgherdError
 from pgherd.facts.config_and_storage import ConfigMap
 from pgherd.facts.key import Key
 from pgherd.facts.postgresql import PostgresqlResource
@@ -78,7 +78,7 @@ class Historian:
     _silent_until: float = 0.0
 
     async def begin(self, planned: PlannedPass, config: OperatorConfiguration) -> tuple[Cause, ...]:
-        """Write down what the plan is about to do, or that it has nothing left to do. Raises only Fenced.
+        """Write down what the plan is about to do, or that it has nothing left to do. Raises only NotLeading.
 
         Returns the failovers that were not in the history before.
         """
@@ -119,7 +119,7 @@ class Historian:
         return failovers
 
     async def end(self, planned: PlannedPass, outcome: Outcome, config: OperatorConfiguration) -> None:
-        """Write down what failed. Raises only Fenced."""
+        """Write down what failed. Raises only NotLeading."""
         resource, key = planned.observed.resource, planned.observed.key
         failures = [failure for failures in outcome.failed.values() for failure in failures]
         if resource is None or is_deleting(planned.observed) or not failures:
@@ -216,7 +216,7 @@ class Historian:
             manifest["data"] = {**manifest["data"], published_settings.KEY: self._published[key]}
         try:
             await self._put(resource, manifest)
-        except Fenced:
+        except NotLeading:
             raise
         except Forbidden as refusal:
             self._silent_until = time.monotonic() + PATIENCE

@@ -23,7 +23,7 @@ from pgherd.api.configuration.compat import notices
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.controllers.configuration import ConfigurationSource, content_of, read_configuration
-from pgherd.errors import Fenced, Forbidden, ManifestError, NotFound, PgherdError
+from pgherd.errors import Forbidden, ManifestError, NotFound, NotLeading, PgherdError
 from pgherd.facts.shared_objects import CustomObject, ObjectReference
 from pgherd.facts.view import View, fields
 from pgherd.kube.caches import STEADY
@@ -104,7 +104,7 @@ class LiveConfiguration:
             self._record(recorder)
             try:
                 await self._write_status(kube)
-            except Fenced:
+            except NotLeading:
                 raise
             except (Forbidden, NotFound) as error:
                 logger.info("the status of the configuration is not written: %s", error)

@@ -25,7 +25,7 @@ from pgherd.act.objects import patch_object
 from pgherd.act.outcome import Outcome
 from pgherd.act.running_step import RunningStep
 from pgherd.controllers.report import Reporter
-from pgherd.errors import Fenced, PgherdError
+from pgherd.errors import NotLeading, PgherdError
 from pgherd.lanes import computed
 from pgherd.plan.meanwhile import SlowStep, answers, why_give_up, with_step
 from pgherd.plan.steps import Step
@@ -58,7 +58,7 @@ class Meanwhile:
         return self._reported or self.planned
 
     async def act(self) -> Outcome:
-        """Run all steps. Raises only Fenced and CancelledError."""
+        """Run all steps. Raises only NotLeading and CancelledError."""
         watching = asyncio.create_task(self._watch())
         try:
             clients = replace(self.clients, running=self._running)
@@ -79,8 +79,8 @@ class Meanwhile:
         while True:
             try:
                 await self._observe_and_report()
-            except Fenced:
-                return  # the pass meets the fence too
+            except NotLeading:
+                return  # the pass meets the Lease guard too
             except PgherdError as error:
                 logger.info("%s: cannot update the status during a step: %s", key, error)
             except Exception:

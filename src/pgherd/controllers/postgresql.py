@@ -34,7 +34,7 @@ from pgherd.controllers.second_writers import SecondWriters
 from pgherd.controllers.surveys import Surveys
 from pgherd.controllers.tenants.rounds import TenantRounds
 from pgherd.controllers.unfinished import Unfinished, all_transient
-from pgherd.errors import Fenced, PgherdError
+from pgherd.errors import NotLeading, PgherdError
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.key import Key
@@ -147,7 +147,7 @@ class Controller:
         CLUSTER.set(key)
         try:
             result = await self._metered_pass(key)
-        except Fenced:
+        except NotLeading:
             raise
         except PgherdError as error:
             seconds = self.queue.retry(key, at_least=getattr(error, "retry_after", None) or 0.0)
@@ -217,7 +217,7 @@ class Controller:
             latest, failures = meanwhile.latest, self.queue.failures(key)
             target = await self.reporter.report(latest, outcome, failures, gone=resource is None) or target
             self.counters.aborted.discard(key)
-        except Fenced:
+        except NotLeading:
             raise
         except PgherdError as refusal:
             self.counters.aborted.add(key)

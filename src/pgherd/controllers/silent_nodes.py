@@ -41,7 +41,7 @@ REASON = "NodeSilent"
 
 @dataclass(frozen=True)
 class SilentNodes:
-    """``kube`` is fenced, and ``leads`` tells whether its fence holds."""
+    """``kube`` checks the Lease, and ``leads`` is true while it may write."""
 
     caches: Caches
     kube: Kube

@@ -55,7 +55,7 @@ def crowded_standby(pods: Sequence[Pod], leader: str, nodes: frozenset[str]) -> 
 
 @dataclass(frozen=True)
 class Spread:
-    """``own`` selects the operator's pods. ``kube`` is fenced, and ``leads`` tells whether its fence holds."""
+    """``own`` selects the operator's pods. ``kube`` checks the Lease, and ``leads`` is true while it may write."""
 
     caches: Caches
     kube: Kube

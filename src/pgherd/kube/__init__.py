@@ -26,5 +26,5 @@ Caches:
 Scheduling:
 
 * ``queue.py``: the work queue
-* ``election.py``: leader election; ``lock.py``: the leader record; ``fence.py``: the check before each write
+* ``election.py``: leader election; ``lock.py``: the leader record; ``lease_guard.py``: the check before each write
 """

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from pgherd.kube.fence import Fence
+from pgherd.kube.lease_guard import LeaseGuard
 
 
 @dataclass(frozen=True)
@@ -22,7 +22,7 @@ class TimeLimits:
 class Call:
     """One request. ``action`` (verb and object) names it in errors. ``urgent`` requests bypass the rate limit.
 
-    ``fence`` is checked just before the request is sent, after any wait for the rate limit.
+    ``guard`` is checked just before the request is sent, after any wait for the rate limit.
     """
 
     method: str
@@ -33,7 +33,7 @@ class Call:
     content_type: str = "application/json"
     limits: TimeLimits = TimeLimits()
     urgent: bool = False
-    fence: Fence | None = field(default=None, repr=False)
+    guard: LeaseGuard | None = field(default=None, repr=False)
 
 
 class Fetcher(Protocol):

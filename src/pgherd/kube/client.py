@@ -3,7 +3,7 @@
 Invariants:
 
 * A write is never retried. After :class:`Unreachable` its outcome is unknown until the next reconcile observes it.
-* Every write checks the fence, if there is one.
+* Every write checks the Lease guard, if there is one.
 * A deletion can be restricted to exactly the object that was observed.
 * The caches receive the result of a write before the caller does, so no plan is based on the state before it.
 * Whole objects are written with server-side apply, never with read-modify-write.
@@ -25,8 +25,8 @@ from pgherd.kube import credentials, views
 from pgherd.kube.budget import Budget
 from pgherd.kube.call import Call, TimeLimits
 from pgherd.kube.connection import Connection
-from pgherd.kube.fence import Fence
 from pgherd.kube.identity import Identity
+from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.kube.light_client import LightClient, Manifest, PatchType, dry_run_if
 from pgherd.kube.reader import LONG, Selection
 from pgherd.kube.resources import Ref, Resource
@@ -87,10 +87,10 @@ class Kube(LightClient):
     connection: Connection
 
     def __init__(
-        self, connection: Connection, fence: Fence | None = None, listener: WriteListener | None = None
+        self, connection: Connection, guard: LeaseGuard | None = None, listener: WriteListener | None = None
     ) -> None:
         super().__init__(connection)
-        self.fence = fence
+        self.guard = guard
         self._listener = listener
         self.learned: dict[fingerprint.Learned, None] = {}
 
@@ -99,12 +99,12 @@ class Kube(LightClient):
         """Default namespace of the context, or the pod's own."""
         return self.connection.credentials.namespace
 
-    def fenced(self, fence: Fence, listener: WriteListener | None = None) -> Kube:
-        """Return a client that writes only while ``fence`` holds.
+    def guarded(self, guard: LeaseGuard, listener: WriteListener | None = None) -> Kube:
+        """Return a client that writes only while ``guard`` holds.
 
         ``listener`` receives the result of each write before the caller does.
         """
-        view = Kube(self.connection, fence, listener)
+        view = Kube(self.connection, guard, listener)
         view.learned = self.learned
         return view
 
@@ -187,7 +187,7 @@ class Kube(LightClient):
             options["gracePeriodSeconds"] = grace
         if dry_run:
             options["dryRun"] = ["All"]  # the server ignores the query if there is a body
-        call = Call("DELETE", ref.path, f"delete {ref}", dry_run_if(dry_run), options, fence=self.fence)
+        call = Call("DELETE", ref.path, f"delete {ref}", dry_run_if(dry_run), options, guard=self.guard)
         try:
             answer = await self.connection.fetch(call)
         except NotFound:
@@ -241,7 +241,7 @@ class Kube(LightClient):
         await self.connection.close()
 
     async def _write(self, ref: Ref[T], call: Call) -> T:
-        written = await self._read(ref.resource, replace(call, fence=self.fence))
+        written = await self._read(ref.resource, replace(call, guard=self.guard))
         if self._listener is not None and "dryRun" not in call.parameters:
             self._listener.absorb(ref.resource, written)
         return written

@@ -116,8 +116,8 @@ class Connection:
     async def _request(self, call: Call, grant: Grant) -> aiohttp.ClientResponse:
         headers = self._headers(grant)
         headers.update({"Accept": "application/json", "Content-Type": call.content_type})
-        if call.fence is not None:
-            call.fence.check()
+        if call.guard is not None:
+            call.guard.check()
         answer = await self._pool.request(  # type: ignore[no-untyped-call]
             call.method,
             URL(self.server + call.path).with_query(call.parameters) if call.parameters else self.server + call.path,

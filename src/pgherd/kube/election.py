@@ -1,11 +1,12 @@
-"""Leader election with a Lease. The leader's actions are guarded by a fence.
+"""Leader election with a Lease. A guard checks the Lease before each of the leader's actions.
 
-Invariant: the fences of two candidates never hold at the same time. The holder may act until ``renew`` seconds after it
-*sent* its last successful renewal. Another candidate may take the Lease only after seeing it unchanged for
+Invariant: the Lease guards of two candidates never hold at the same time. The holder may act until ``renew`` seconds
+after it *sent* its last successful renewal. Another candidate may take the Lease only after seeing it unchanged for
 ``duration``, which is longer. Each uses its own monotonic clock; the timestamps in the Lease are informational.
 
 A failed renewal is retried until the deadline. Then :meth:`Election.run` stops the work and raises
-:class:`~pgherd.errors.Fenced`, even if a request hangs. Renewals bypass the rate limit, so load cannot cost the Lease.
+:class:`~pgherd.errors.NotLeading`, even if a request hangs. Renewals bypass the rate limit, so load cannot cost the
+Lease.
 
 A graceful shutdown releases the Lease after the work has stopped, so a standby takes over within ``retry`` seconds
 instead of ``duration``. This also holds while the first write of the Lease is in flight.
@@ -33,14 +34,14 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, NoReturn
 
-from pgherd.errors import AlreadyExists, Conflict, Fenced, Forbidden, NotFound, PgherdError
+from pgherd.errors import AlreadyExists, Conflict, Forbidden, NotFound, NotLeading, PgherdError
 from pgherd.facts.shared_objects import Lease
 from pgherd.kube.client import Kube
-from pgherd.kube.fence import Fence
+from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.kube.lock import KINDS, Lock
 from pgjobs.keys import OPERATOR_ADDRESS
 
-__all__ = ["Election", "Fence", "LeaseSettings", "lease_name", "own_identity"]
+__all__ = ["Election", "LeaseGuard", "LeaseSettings", "lease_name", "own_identity"]
 
 MAX_REFUSALS = 3
 
@@ -79,13 +80,13 @@ class LeaseSettings:
 
 
 class Election:
-    """One candidate. ``fence`` holds while it is the leader; ``holder`` is the last leader that it saw.
+    """One candidate. ``guard`` holds while it is the leader; ``holder`` is the last leader that it saw.
 
     ``address`` is this candidate's API URL, published while it is the leader. ``holder_address`` is the leader's.
     """
 
     def __init__(self, kube: Kube, settings: LeaseSettings) -> None:
-        self.fence = Fence()
+        self.guard = LeaseGuard()
         self.settings = settings
         self.holder = ""
         self.address = ""
@@ -102,7 +103,10 @@ class Election:
         return self._locks[0]
 
     async def run(self, work: Callable[[], Awaitable[None]]) -> None:
-        """Acquire the Lease, then run ``work`` until it returns or is cancelled. Raises Fenced if the Lease is lost."""
+        """Acquire the Lease, then run ``work`` until it returns or is cancelled.
+
+        Raises NotLeading if the Lease is lost.
+        """
         try:
             await self._acquire()
         except asyncio.CancelledError:
@@ -115,9 +119,9 @@ class Election:
             await asyncio.wait((working, renewing), return_when=asyncio.FIRST_COMPLETED)
         finally:
             if renewing.done():
-                self.fence.close()
+                self.guard.close()
             await _stopped(working)
-            self.fence.close()
+            self.guard.close()
             await _stopped(renewing)
             if renewing.cancelled():
                 await self._release()
@@ -183,7 +187,7 @@ class Election:
         return True
 
     async def _renew(self) -> NoReturn:
-        """Keep renewing. Raises Fenced when the deadline passes or another candidate holds the Lease."""
+        """Keep renewing. Raises NotLeading when the deadline passes or another candidate holds the Lease."""
         while True:
             await asyncio.sleep(min(self.settings.retry, max(0.0, self._deadline - self._now())))
             sent = self._now()
@@ -196,7 +200,9 @@ class Election:
             except (PgherdError, TimeoutError) as error:
                 logger.warning("%s: could not be renewed: %s", self._lock, str(error) or "timed out")
             if self._now() >= self._deadline:
-                raise Fenced(f"{self._lock} could not be renewed for {self.settings.renew:.0f} s; the work was stopped")
+                raise NotLeading(
+                    f"{self._lock} could not be renewed for {self.settings.renew:.0f} s; the work was stopped"
+                )
 
     async def _check_holder(self) -> None:
         """Read the Lease after a conflict: either a response was lost, or another client took the Lease too early."""
@@ -204,12 +210,12 @@ class Election:
             async with asyncio.timeout_at(self._deadline):
                 lease = await self._lock.read()
         except NotFound:
-            raise Fenced(f"{self._lock} was deleted; the work was stopped") from None
+            raise NotLeading(f"{self._lock} was deleted; the work was stopped") from None
         except (PgherdError, TimeoutError):
             return
         self._saw(lease)
         if self.holder != self.settings.identity:
-            raise Fenced(f"{self._lock} was taken by {self.holder or 'an unknown client'}; the work was stopped")
+            raise NotLeading(f"{self._lock} was taken by {self.holder or 'an unknown client'}; the work was stopped")
 
     async def _release(self) -> None:
         released = {"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": _wall_clock()}
@@ -227,7 +233,7 @@ class Election:
     def _hold(self, lease: Lease, sent: float) -> None:
         self._saw(lease)
         self._deadline = sent + self.settings.renew
-        self.fence.open_until(self._deadline)
+        self.guard.open_until(self._deadline)
 
     def _saw(self, lease: Lease) -> None:
         self._version = lease.metadata.resource_version

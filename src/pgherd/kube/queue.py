@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Generic, TypeVar
 
-from pgherd.errors import Fenced
+from pgherd.errors import NotLeading
 
 logger = logging.getLogger(__name__)
 
@@ -261,7 +261,7 @@ async def work(
     ``slot_seconds`` is assumed to wait for I/O and no longer counts, so an unresponsive server blocks no other key.
 
     ``handle`` reports its own failures and calls :meth:`Queue.retry`. Unexpected exceptions are logged and retried
-    here, so they affect only one key. :class:`~pgherd.errors.Fenced` stops all workers.
+    here, so they affect only one key. :class:`~pgherd.errors.NotLeading` stops all workers.
     """
 
     slots = asyncio.Semaphore(at_once or workers)
@@ -274,7 +274,7 @@ async def work(
             try:
                 with slot:
                     await handle(key)
-            except Fenced:
+            except NotLeading:
                 raise
             except Exception:
                 logger.exception("%s: unexpected failure; retrying in %.1f s", key, queue.retry(key))

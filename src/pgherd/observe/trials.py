@@ -28,7 +28,7 @@ from pgherd.desired.patroni.tuned_parameters import tuned_for_trial
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.replicas import replica_count
-from pgherd.errors import DatabaseError, Fenced, Forbidden, PgherdError, Unreachable
+from pgherd.errors import DatabaseError, Forbidden, NotLeading, PgherdError, Unreachable
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.member_settings import lacks_pam
@@ -250,7 +250,7 @@ class _Attempt:
         """Turn an error of the block into the obstacle of these fields."""
         try:
             yield
-        except Fenced:
+        except NotLeading:
             raise
         except (PgherdError, NotTried) as error:
             logger.info("%s: cannot try %s: %s", self.observed.key, ", ".join(paths), error)

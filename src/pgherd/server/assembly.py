@@ -46,17 +46,17 @@ class Served:
                 await listen(binding, self._pages(silence, lines, namespaces), announce=self._announce)
 
     def _pages(self, silence: float, lines: LogLines, namespaces: DeletedNamespaces) -> Pages:
-        fence, workers = self.election.fence, self.configuration.current.workers
+        guard, workers = self.election.guard, self.configuration.current.workers
         health = Health(self.controller.observer.caches, silence)
         requests = self.kube.connection.counts
-        exposition = Exposition(self.controller, self.configuration, fence, health, requests, namespaces)
+        exposition = Exposition(self.controller, self.configuration, guard, health, requests, namespaces)
         zalando = ZalandoApi(
             clusters=Clusters(self.controller, self.kube),
             workers=Workers(self.controller, self.kube, workers),
             lines=lines,
             settings=self.configuration,
             start=self.start,
-            leadership=Leadership(lambda: fence.holds, lambda: self.election.holder_address),
+            leadership=Leadership(lambda: guard.holds, lambda: self.election.holder_address),
         )
         return Pages(health, exposition, zalando)
 

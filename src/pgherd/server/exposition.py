@@ -17,7 +17,7 @@ from prometheus_client.registry import Collector
 
 from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.controllers.postgresql import Controller
-from pgherd.kube.fence import Fence
+from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.server.cluster_metrics import cluster_families
 from pgherd.server.cluster_readings import read_clusters
 from pgherd.server.deleted_namespaces import DeletedNamespaces
@@ -34,7 +34,7 @@ class Exposition:
 
     controller: Controller = field(repr=False)
     configuration: LiveConfiguration = field(repr=False)
-    fence: Fence
+    guard: LeaseGuard
     health: Health
     requests: Counter[tuple[str, int]]
     namespaces: DeletedNamespaces
@@ -46,7 +46,7 @@ class Exposition:
                 yield piece
         await asyncio.sleep(0)
         # With incomplete caches, the missing clusters would look deleted, and their alerts would resolve.
-        if self.fence.holds and not self.health.why_unready():
+        if self.guard.holds and not self.health.why_unready():
             readings = await read_clusters(self.controller, self.namespaces)
             for family in cluster_families(readings):
                 for piece in pieces(family):
@@ -54,8 +54,8 @@ class Exposition:
                     await asyncio.sleep(0)
 
     def _operator(self) -> Iterator[Metric]:
-        yield from own_families(self.configuration, leads=self.fence.holds)
-        yield from queue_families(self.controller.queue, leads=self.fence.holds)
+        yield from own_families(self.configuration, leads=self.guard.holds)
+        yield from queue_families(self.controller.queue, leads=self.guard.holds)
         yield from loop_families(self.controller, self.requests)
         yield from cache_families(self.controller.observer.caches, self.health)
         yield from PROCESS_COLLECTOR.collect()

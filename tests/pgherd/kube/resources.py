@@ -7,7 +7,7 @@ from typing import Any
 
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube
-from pgherd.kube.fence import Fence
+from pgherd.kube.lease_guard import LeaseGuard
 
 
 def postgresql(name: str, namespace: str) -> dict[str, object]:
@@ -21,9 +21,9 @@ def postgresql(name: str, namespace: str) -> dict[str, object]:
 
 def remembering(kube: Kube, caches: Caches) -> Kube:
     """Return a client that records its writes, as the leader's does."""
-    fence = Fence()
-    fence.open_until(math.inf)
-    return kube.fenced(fence, caches)
+    guard = LeaseGuard()
+    guard.open_until(math.inf)
+    return kube.guarded(guard, caches)
 
 
 def cluster(namespace: str, name: str, **spec: Any) -> dict[str, Any]:

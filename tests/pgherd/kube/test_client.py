@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from pgherd.client.manifests.apply import as_new, send
-from pgherd.errors import AlreadyExists, Conflict, Fenced, Forbidden, Invalid, NotFound, PgherdError, Unreachable
+from pgherd.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound, NotLeading, PgherdError, Unreachable
 from pgherd.facts.secret import Secret
 from pgherd.facts.view import fields
 from pgherd.kube.client import Kube, Preconditions, Selection, connect
-from pgherd.kube.fence import Fence
+from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.kube.resources import CONFIG_MAPS, NODES, POSTGRESQLS, SECRETS, STATEFUL_SETS, resource_of
 from tests.pgherd.kube.conftest import Server, new_namespace, patch_externally, serve_postgresqls
 from tests.pgherd.kube.manifests import config_map, metadata, stateful_set
@@ -209,31 +209,31 @@ async def test_kinds_without_namespace(kube: Kube) -> None:
     await kube.delete(NODES.at("", "n1"))
 
 
-async def test_a_closed_fence_stops_every_write_and_no_read(kube: Kube) -> None:
+async def test_a_closed_guard_stops_every_write_and_no_read(kube: Kube) -> None:
     namespace = await new_namespace(kube)
     manifest = config_map("m", namespace, a="1")
     await kube.apply(CONFIG_MAPS, manifest)
-    fenced, ref = kube.fenced(Fence()), CONFIG_MAPS.at(namespace, "m")
+    guarded, ref = kube.guarded(LeaseGuard()), CONFIG_MAPS.at(namespace, "m")
     writes: list[Awaitable[Any]] = [
-        fenced.apply(CONFIG_MAPS, config_map("m", namespace, a="2")),
-        fenced.create(CONFIG_MAPS, config_map("n", namespace)),
-        fenced.patch(ref, {"data": {"a": "2"}}),
-        fenced.delete(ref),
+        guarded.apply(CONFIG_MAPS, config_map("m", namespace, a="2")),
+        guarded.create(CONFIG_MAPS, config_map("n", namespace)),
+        guarded.patch(ref, {"data": {"a": "2"}}),
+        guarded.delete(ref),
     ]
     for write in writes:
-        with pytest.raises(Fenced):
+        with pytest.raises(NotLeading):
             await write
-    assert (await fenced.get(ref)).data == {"a": "1"}
-    assert await fenced.find(CONFIG_MAPS.at(namespace, "n")) is None
+    assert (await guarded.get(ref)).data == {"a": "1"}
+    assert await guarded.find(CONFIG_MAPS.at(namespace, "n")) is None
 
 
-async def test_a_write_that_waits_for_the_budget_checks_the_fence_when_it_is_sent(local_kube: Kube) -> None:
+async def test_a_write_that_waits_for_the_budget_checks_the_guard_when_it_is_sent(local_kube: Kube) -> None:
     """This happens after a process was suspended. Another operator may lead by then."""
-    fence = Fence()
-    fence.open_until(asyncio.get_running_loop().time() + 0.1)
+    guard = LeaseGuard()
+    guard.open_until(asyncio.get_running_loop().time() + 0.1)
     local_kube.connection.budget.pause(0.3)
-    with pytest.raises(Fenced):
-        await local_kube.fenced(fence).create(CONFIG_MAPS, config_map("m", "default"))
+    with pytest.raises(NotLeading):
+        await local_kube.guarded(guard).create(CONFIG_MAPS, config_map("m", "default"))
     assert await local_kube.find(CONFIG_MAPS.at("default", "m")) is None
 
 

@@ -9,7 +9,7 @@ import pytest
 from pgherd.facts.shared_objects import Event, ObjectReference
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import BURST, NORMAL, WARNING, Recorder
-from pgherd.kube.fence import Fence
+from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.kube.resources import EVENTS
 from tests.pgherd.kube.conftest import Server, new_namespace
 from tests.support.host.polling import until
@@ -99,7 +99,7 @@ async def test_a_failed_write_does_not_affect_the_caller(local: Server, local_ku
 
     await until(written)
     assert refused.hits + lost.hits == 2
-    Recorder(local_kube.fenced(Fence())).record(cluster(namespace), NORMAL, "Create", "not the leader")
+    Recorder(local_kube.guarded(LeaseGuard())).record(cluster(namespace), NORMAL, "Create", "not the leader")
     assert not writing.done()
     writing.cancel()
 

@@ -10,7 +10,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from pgherd.errors import Fenced
+from pgherd.errors import NotLeading
 from pgherd.kube.queue import LONGEST_BACKOFF, MAX_OVERTAKES, Priority, Queue, work
 
 KEYS = st.sampled_from("abcdef")
@@ -221,9 +221,9 @@ async def test_work_ends_when_leadership_is_lost() -> None:
     queue: Queue[str] = Queue()
 
     async def handle(key: str) -> None:
-        raise Fenced(key)
+        raise NotLeading(key)
 
     queue.add("a")
     with pytest.raises(ExceptionGroup) as caught:
         await asyncio.wait_for(work(queue, handle, workers=2), 10)
-    assert caught.group_contains(Fenced)
+    assert caught.group_contains(NotLeading)

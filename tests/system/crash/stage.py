@@ -33,8 +33,8 @@ from pgherd.kube.budget import Budget
 from pgherd.kube.caches import Caches, Scope
 from pgherd.kube.client import connect
 from pgherd.kube.events import Recorder
-from pgherd.kube.fence import Fence
 from pgherd.kube.informer import Timing
+from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.kube.queue import Priority, Queue, work
 from pgherd.kube.resources import CHILDREN, POSTGRES_OPERATIONS, POSTGRESQLS
 from pgherd.main import assemble, owned_by
@@ -242,9 +242,9 @@ class Run:
                 self.caches = caches = Caches(
                     self.config.kubernetes.cluster_name_label, (POSTGRESQLS, *CHILDREN, POSTGRES_OPERATIONS)
                 )
-                fence = Fence()
-                fence.open_until(math.inf)
-                writing = kube.fenced(fence, caches)
+                guard = LeaseGuard()
+                guard.open_until(math.inf)
+                writing = kube.guarded(guard, caches)
                 recorder = Recorder(writing)
                 observer = Observer(
                     caches, http, Surroundings(kube), NamedObjectsReader(kube, self.namespace), kube.learned

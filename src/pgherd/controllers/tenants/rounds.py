@@ -26,7 +26,7 @@ from pgherd.desired.tenants.admission import admit
 from pgherd.desired.tenants.offer import Offer
 from pgherd.desired.tenants.pair import Lineage, Pair
 from pgherd.desired.tenants.tenant import Tenant
-from pgherd.errors import DatabaseError, Fenced, KubernetesError, PgherdError, Unreachable
+from pgherd.errors import DatabaseError, KubernetesError, NotLeading, PgherdError, Unreachable
 from pgherd.facts.key import Key
 from pgherd.facts.ownership import Ownership, TenantRecord
 from pgherd.facts.postgresql import PostgresqlResource
@@ -100,7 +100,7 @@ class TenantRounds:
             self.queue.add(other)
 
     async def run(self) -> None:
-        """Work until cancelled. Raises Fenced."""
+        """Work until cancelled. Raises NotLeading."""
         await work(self.queue, self.reconcile, WORKERS)
 
     async def reconcile(self, key: Key) -> None:
@@ -108,7 +108,7 @@ class TenantRounds:
         CLUSTER.set(key)
         try:
             await self._round(key)
-        except Fenced:
+        except NotLeading:
             raise
         except PgherdError as error:
             logger.warning("%s: tenants: %s; next try in %.1f s", key, error, self.queue.retry(key, at_least=RETRY))

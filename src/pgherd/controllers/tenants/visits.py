@@ -17,7 +17,7 @@ from pgherd.act.tenants import run_tenant_step
 from pgherd.controllers.tenants.host import Host
 from pgherd.desired.tenants.pair import Pair
 from pgherd.desired.tenants.tenant import Tenant
-from pgherd.errors import Conflict, DatabaseError, Fenced, PgherdError, Unreachable
+from pgherd.errors import Conflict, DatabaseError, NotLeading, PgherdError, Unreachable
 from pgherd.facts.ownership import OwnedRole, Ownership, TenantRecord
 from pgherd.facts.secret import Secret
 from pgherd.facts.tenant_facts import TenantFacts, TenantSecrets
@@ -91,7 +91,7 @@ class Visitor:
                 return known
             answer, facts = await self._converge(tenant, secrets)
             inputs = self._inputs(tenant, facts.ownership, facts.secrets)
-        except Fenced:
+        except NotLeading:
             raise
         except (Outdated, Conflict):
             return None
@@ -111,7 +111,7 @@ class Visitor:
             request = await self.clients.kube.find(POSTGRES_DATABASES.at(*record.owner))
             if not hold_of(request, record, self.host.offer, self.pair):
                 await self._act(record, steps)
-        except Fenced:
+        except NotLeading:
             raise
         except Outdated:
             return None

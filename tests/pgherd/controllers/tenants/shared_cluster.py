@@ -33,8 +33,8 @@ from pgherd.kube.budget import Budget
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import connect as connect_kube
 from pgherd.kube.events import Recorder
-from pgherd.kube.fence import Fence
 from pgherd.kube.informer import Timing
+from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRES_OPERATIONS, POSTGRESQLS, SECRETS
 from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.tenants import TenantReader
@@ -56,7 +56,7 @@ OBJECTS, DEFINITIONS = POSTGRES_DATABASES.name, "customresourcedefinitions.apiex
 Session = psycopg.Connection[Any]
 
 
-class CountingFence(Fence):
+class CountingGuard(LeaseGuard):
     """Loses the leadership after ``left`` checks. Each step and each write begins with one."""
 
     left = 10**9
@@ -75,7 +75,7 @@ class SharedCluster:
     admin: Session
     localkube: Cluster
     rounds: TenantRounds
-    fence: CountingFence
+    guard: CountingGuard
     spec: dict[str, Any]
 
     def apply(self, name: str, cluster: Key = KEY, **spec: Any) -> None:
@@ -153,21 +153,21 @@ class SharedCluster:
         """Run rounds until one takes no step and writes nothing."""
         for _ in range(20):
             await until(self._is_cached, "the caches are current")
-            resource, before = self.rounds.reader.caches.get(POSTGRESQLS, *KEY), self.fence.left
+            resource, before = self.rounds.reader.caches.get(POSTGRESQLS, *KEY), self.guard.left
             assert resource is not None
             offer = offer_of(self.context)
             self.rounds.hosts[KEY] = replace(Host(resource, offer, self.server.address()), **host)
             self.rounds.lineages.put(KEY, Lineage(cluster=KEY, uid=resource.metadata.uid, consent=offer.consent))
             await self.rounds.reconcile(KEY)
             assert not self.rounds.queue.failures(KEY)
-            if self.fence.left == before:
+            if self.guard.left == before:
                 return
         raise AssertionError("the rounds do not come to rest")
 
     def restart(self) -> None:
         """Forget all that a new operator would not know."""
         reader = replace(self.rounds.reader, named=NamedObjectsReader(self.rounds.reader.kube, "default"))
-        self.rounds, self.fence.left = replace(self.rounds, reader=reader, hosts={}, visits={}), CountingFence.left
+        self.rounds, self.guard.left = replace(self.rounds, reader=reader, hosts={}, visits={}), CountingGuard.left
 
     def _is_cached(self) -> bool:
         api, caches = self.localkube.api, self.rounds.reader.caches
@@ -209,9 +209,9 @@ async def shared_cluster(server: Server) -> AsyncIterator[SharedCluster]:
                 localkube.api.create("namespaces", {"metadata": {"name": namespace}})
 
             caches = Caches(resources=(POSTGRESQLS, SECRETS, POSTGRES_DATABASES, POSTGRES_OPERATIONS))
-            fence, recorder = CountingFence(), Recorder(kube)
+            guard, recorder = CountingGuard(), Recorder(kube)
             async with aiohttp.ClientSession() as http:
-                clients = Clients(kube.fenced(fence, caches), http)
+                clients = Clients(kube.guarded(guard, caches), http)
                 reader = TenantReader(caches, kube, NamedObjectsReader(kube, "default"))
                 reporter = TenantReporter(clients.kube, caches, recorder)
                 rounds = TenantRounds(clients, reader, reporter, lambda _: True, lambda _: None)
@@ -220,7 +220,7 @@ async def shared_cluster(server: Server) -> AsyncIterator[SharedCluster]:
                 spec = {"users": {}, "databases": {}, "tenants": {"namespaces": NAMESPACES}}
                 try:
                     await caches.synced()
-                    yield SharedCluster(server, admin, localkube, rounds, fence, spec)
+                    yield SharedCluster(server, admin, localkube, rounds, guard, spec)
                 finally:
                     for task in tasks:
                         task.cancel()

@@ -15,7 +15,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from pgherd.errors import Fenced
+from pgherd.errors import NotLeading
 from tests.pgherd.controllers.tenants.shared_cluster import NAMESPACES, OBJECTS, SharedCluster, shared_cluster
 from tests.support.servers.postgresql_server import Server
 
@@ -66,7 +66,7 @@ def make_edit(shared: SharedCluster, edit: Edit) -> None:
         case "removal", policy:
             shared.spec["removal"] = {"roles": policy, "databases": policy}
         case "stop after", checks:
-            shared.fence.left = checks
+            shared.guard.left = checks
 
 
 class Judge:
@@ -149,10 +149,10 @@ async def play(server: Server, history: Sequence[Edit]) -> None:
             make_edit(shared, edit)
             await shared.execute(await shared.manifest_steps())
             judge.after_manifest()
-            with suppress(Fenced):
+            with suppress(NotLeading):
                 await shared.settle()
             judge.after_rounds()
-            if shared.fence.left < 0:
+            if shared.guard.left < 0:
                 shared.restart()
             else:
                 judge.try_logins()

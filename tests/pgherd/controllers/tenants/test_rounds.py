@@ -11,7 +11,7 @@ import psycopg
 import pytest
 
 from pgherd.api.crd import postgres_database_crd
-from pgherd.errors import Fenced
+from pgherd.errors import NotLeading
 from pgherd.facts.key import Key
 from pgherd.facts.unknown import Unknown
 from tests.pgherd.controllers.tenants.shared_cluster import DEFINITIONS, OBJECTS, SharedCluster, session, wipe
@@ -86,11 +86,11 @@ async def test_the_operator_may_stop_after_any_step(shared: SharedCluster) -> No
     for checks in itertools.count(1):
         name = f"wiki/n{checks}"
         shared.apply(name, extensions=["earthdistance"])
-        shared.fence.left = checks
+        shared.guard.left = checks
         try:
             await shared.settle()
             break
-        except Fenced:
+        except NotLeading:
             assert not shared.column(OPEN_TO_ALL)
         if shared.secret(f"{name}-postgres"):
             with session(shared.server, dbname=f"wiki_n{checks}") as inside:
@@ -109,7 +109,7 @@ async def test_a_new_operator_writes_nothing(shared: SharedCluster) -> None:
     shared.apply(GIT, extensions=["dblink"])
     await shared.settle()
     shared.restart()
-    shared.fence.left = 0
+    shared.guard.left = 0
     await shared.settle()
 
 

@@ -11,10 +11,10 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from pgherd.errors import Fenced
+from pgherd.errors import NotLeading
 from pgherd.kube.client import Kube
 from pgherd.kube.election import MAX_REFUSALS, Election, LeaseSettings, own_identity
-from pgherd.kube.fence import Fence
+from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.kube.lock import LEADER
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES
 from pgherd.lanes import Lane, watch
@@ -90,14 +90,14 @@ async def test_one_of_two_leads_and_releases_the_lease_when_it_stops(kube: Kube)
     await until(lambda: bool(two.election.holder))
     await asyncio.sleep(1)
     assert (one.leads, two.leads) == (True, False)
-    assert one.election.fence.holds
-    assert not two.election.fence.holds
+    assert one.election.guard.holds
+    assert not two.election.guard.holds
     assert two.election.holder == "one"
     assert await holder(kube, namespace) == "one"
 
     start = asyncio.get_running_loop().time()
     await one.stop()
-    assert not one.election.fence.holds
+    assert not one.election.guard.holds
     await until(lambda: two.leads)
     handed_over = asyncio.get_running_loop().time() - start
     assert handed_over < PATIENT["duration"] / 2, "the lease was released before it expired"
@@ -147,9 +147,9 @@ async def test_a_leader_whose_computation_hangs_gives_up_its_lease(local_kube: K
     namespace, lane, end = await new_namespace(local_kube), Lane("a test", patience=0.2), threading.Event()
     election = Election(local_kube, LeaseSettings(namespace, identity="one", **PATIENT))
     job = lane.start(end.wait)
-    with pytest.raises(Fenced, match="a computation for a test has not ended"):
+    with pytest.raises(NotLeading, match="a computation for a test has not ended"):
         await election.run(lambda: watch([lane]))
-    assert not election.fence.holds
+    assert not election.guard.holds
     assert await holder(local_kube, namespace) in ("", None)
     end.set()
     await job
@@ -252,10 +252,10 @@ async def test_a_lease_that_another_client_takes_ends_the_work(kube: Kube) -> No
     await until(lambda: one.leads)
     await patch_externally(kube, LEASES.at(namespace, "pgherd"), {"spec": {"holderIdentity": "thief"}})
     await asyncio.wait((one.task,), timeout=60)
-    with pytest.raises(Fenced, match="taken by thief"):
+    with pytest.raises(NotLeading, match="taken by thief"):
         one.task.result()
     assert not one.leads
-    assert not one.election.fence.holds
+    assert not one.election.guard.holds
     assert await holder(kube, namespace) == "thief", "what is not ours is not given back"
 
 
@@ -269,7 +269,7 @@ async def test_a_lease_that_another_client_touches_or_deletes(kube: Kube) -> Non
     assert one.leads, "a label is no reason to stop"
     await kube.delete(LEASES.at(namespace, "pgherd"))
     await asyncio.wait((one.task,), timeout=60)
-    with pytest.raises(Fenced):
+    with pytest.raises(NotLeading):
         one.task.result()
 
 
@@ -287,10 +287,10 @@ async def test_renewals_that_fail_until_the_deadline_end_the_work_in_time(
     local.faults.add(action, resource="leases.coordination.k8s.io", times=0, **more)  # type: ignore[arg-type]
     start = loop.time()
     await asyncio.wait((one.task,), timeout=60)
-    with pytest.raises(Fenced, match="could not be renewed"):
+    with pytest.raises(NotLeading, match="could not be renewed"):
         one.task.result()
     assert not one.leads
-    assert one.election._deadline - start <= SHORT["renew"], "its fence held after another one could have started"
+    assert one.election._deadline - start <= SHORT["renew"], "its Lease guard held after another one could have started"
 
 
 @pytest.mark.system
@@ -328,7 +328,7 @@ async def test_renewals_do_not_wait_for_the_request_budget(kube: Kube) -> None:
     renewed_until = one.election._deadline
     await until(lambda: one.election._deadline > renewed_until + 1)
     assert one.leads
-    assert one.election.fence.holds
+    assert one.election.guard.holds
     await one.stop()
 
 
@@ -336,43 +336,43 @@ async def test_renewals_do_not_wait_for_the_request_budget(kube: Kube) -> None:
 async def test_the_effects_of_a_leader_stop_with_its_leadership(local: Server, local_kube: Kube) -> None:
     namespace = await new_namespace(local_kube)
     election = Election(local_kube, LeaseSettings(namespace, **SHORT))  # type: ignore[arg-type]
-    fenced = local_kube.fenced(election.fence)
-    refused: list[Fenced] = []
+    guarded = local_kube.guarded(election.guard)
+    refused: list[NotLeading] = []
 
     async def work() -> None:
-        await fenced.apply(CONFIG_MAPS, config_map("m", namespace, a="1"))
+        await guarded.apply(CONFIG_MAPS, config_map("m", namespace, a="1"))
         local.faults.add("hang", resource="leases.coordination.k8s.io", seconds=600, times=0)
         while True:
             try:
-                await fenced.patch(CONFIG_MAPS.at(namespace, "m"), {"data": {"a": "2"}})
-            except Fenced as error:
+                await guarded.patch(CONFIG_MAPS.at(namespace, "m"), {"data": {"a": "2"}})
+            except NotLeading as error:
                 refused.append(error)
                 raise
             await asyncio.sleep(0.05)
 
-    with pytest.raises(Fenced):
+    with pytest.raises(NotLeading):
         await election.run(work)
-    assert not election.fence.holds
+    assert not election.guard.holds
 
 
 @pytest.mark.looptime
-async def test_a_fence_holds_until_its_deadline_and_never_reopens_after_closing() -> None:
-    fence = Fence()
+async def test_a_guard_holds_until_its_deadline_and_never_reopens_after_closing() -> None:
+    guard = LeaseGuard()
     loop = asyncio.get_running_loop()
-    with pytest.raises(Fenced):
-        fence.check()
-    fence.open_until(loop.time() + 10)
+    with pytest.raises(NotLeading):
+        guard.check()
+    guard.open_until(loop.time() + 10)
     await asyncio.sleep(9.9)
-    fence.check()
+    guard.check()
     await asyncio.sleep(0.2)
-    with pytest.raises(Fenced):
-        fence.check()
-    fence.open_until(loop.time() + 10)
-    fence.check()
-    fence.close()
-    fence.open_until(loop.time() + 10)
-    with pytest.raises(Fenced):
-        fence.check()
+    with pytest.raises(NotLeading):
+        guard.check()
+    guard.open_until(loop.time() + 10)
+    guard.check()
+    guard.close()
+    guard.open_until(loop.time() + 10)
+    with pytest.raises(NotLeading):
+        guard.check()
 
 
 @pytest.mark.parametrize("times", [{"renew": 15.0}, {"renew": 16.0}, {"retry": 9.0}, {"retry": 0.0}, {"duration": 5.0}])
