@@ -26,9 +26,9 @@ UNION ALL SELECT 100, format('ALTER DATABASE %I REFRESH COLLATION VERSION', datn
 WHERE datname = current_database() AND datcollversion <> pg_database_collation_actual_version(oid)
 """
 """PostgreSQL records this version from 15 on."""
-FENCE = "pgherd_unique_index_out_of_order"
+NO_NEW_ROWS = "pgherd_unique_index_out_of_order"
 """A constraint that no new row satisfies. Rows can still be read and deleted."""
-_FENCED = f"SELECT conrelid::regclass FROM pg_constraint WHERE conname = '{FENCE}'"  # noqa: S608
+_REFUSING = f"SELECT conrelid::regclass FROM pg_constraint WHERE conname = '{NO_NEW_ROWS}'"  # noqa: S608
 _INDEXES = f"""
 SELECT c.oid::regclass::text, amname = 'btree',
     CASE WHEN (indisunique OR indisexclusion) AND t.relkind = 'r' THEN t.oid::regclass::text ELSE '' END
@@ -106,22 +106,20 @@ def check(server: Session, index: Index) -> None:
     server.execute("SELECT pg_temp.bt_index_check(%s::regclass)", (index.name,))
 
 
-def fenced_tables(server: Session) -> list[str]:
-    return [table for (table,) in server.execute(_FENCED)]
+def refusing_tables(server: Session) -> list[str]:
+    return [table for (table,) in server.execute(_REFUSING)]
 
 
-def fence(server: Session, index: Index) -> None:
-    """Make the index's table refuse inserts and updates. That holds for every role, and after any failover."""
-    fence_table(server, index.guarded_table)
+def refuse_new_rows(server: Session, table: str) -> None:
+    """Make the table refuse inserts and updates. That holds for every role, and after any failover."""
+    if table not in refusing_tables(server):
+        server.execute(
+            f"ALTER TABLE ONLY {table} ADD CONSTRAINT {NO_NEW_ROWS} CHECK (false) NO INHERIT NOT VALID".encode()
+        )
 
 
-def fence_table(server: Session, table: str) -> None:
-    if table not in fenced_tables(server):
-        server.execute(f"ALTER TABLE ONLY {table} ADD CONSTRAINT {FENCE} CHECK (false) NO INHERIT NOT VALID".encode())
-
-
-def lift_fence(server: Session, table: str) -> None:
-    server.execute(f"ALTER TABLE ONLY {table} DROP CONSTRAINT {FENCE}".encode())
+def accept_new_rows(server: Session, table: str) -> None:
+    server.execute(f"ALTER TABLE ONLY {table} DROP CONSTRAINT {NO_NEW_ROWS}".encode())
 
 
 def rebuild(server: Session, index: Index, *, concurrently: bool) -> None:

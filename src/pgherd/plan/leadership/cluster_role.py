@@ -3,7 +3,7 @@
 :mod:`pgherd.plan.leadership.right_to_write` decides. This module turns its decision into steps, adds the obstacles that
 concern only this cluster, and names the cure of each wait.
 
-The operator does not edit both manifests, because users own them. It cannot fence the source, which often runs in
+The operator does not edit both manifests, because users own them. It cannot stop the source, which often runs in
 another Kubernetes.
 """
 

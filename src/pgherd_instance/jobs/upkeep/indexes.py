@@ -1,7 +1,8 @@
 """The commands that guard and repair indexes after a change of the sort order (:mod:`.repair`).
 
-Invariant: a closed gate opens only once each unique index is in order or its table is fenced, or if the user says so.
-The supervisor repeats the repair until then. Versions and the record change last, so an interrupted run is repeated.
+Invariant: a closed gate opens only once each unique index is in order or its table refuses new rows, or if the user
+says so. The supervisor repeats the repair until then. Versions and the record change last, so an interrupted run is
+repeated.
 """
 
 from __future__ import annotations

@@ -1,9 +1,9 @@
 """Repairs the indexes that another sort order has left out of order.
 
 B-trees are checked first. One that is out of order is rebuilt under a lock, because a write in the meantime could add a
-duplicate and make the repair impossible. If a unique one cannot be rebuilt, its table is fenced: it refuses new rows
+duplicate and make the repair impossible. If a unique one cannot be rebuilt, its table refuses new rows
 until a later repair succeeds. Other indexes cannot be checked, so they are rebuilt concurrently.
-A table with rows in the wrong partitions is fenced too. Moving them would fire its triggers, so the user does that.
+A table with rows in the wrong partitions does so too. Moving them would fire its triggers, so the user does that.
 Closed databases come last. The record lists them until then, and the operator opens none that it lists.
 """
 
@@ -59,7 +59,7 @@ class Repair:
         self.at_risk: Problems = {}
         self._unproven: dict[str, list[str]] = {}
         self._done: set[tuple[str, Index]] = set()
-        self._fenced: set[tuple[str, str]] = set()
+        self._refusing: set[tuple[str, str]] = set()
         self._searched: set[tuple[str, str]] = set()
         self._found_disorder = False
         self._is_complete = False
@@ -165,40 +165,40 @@ class Repair:
         remaining: Problems = {}
         for index in collations.unique_indexes(server, self._unproven[database]):
             if not index.is_b_tree or _attempt(self._check, server, index):
-                self._rebuild_or_fence(server, index, remaining)
+                self._rebuild_or_protect(server, index, remaining)
             self._done.add((database, index))
         self._search_partitions(server, self._unproven[database], remaining, must_prove=True)
         self.at_risk.pop(database, None)
         self.at_risk |= remaining
 
     def _search_partitions(
-        self, server: Session, doubted: list[str], unfenced: Problems, *, must_prove: bool = False
+        self, server: Session, doubted: list[str], unprotected: Problems, *, must_prove: bool = False
     ) -> None:
-        """With ``must_prove``, a table that cannot be read is fenced like one with misplaced rows."""
+        """With ``must_prove``, a table that cannot be read refuses new rows, like one with misplaced rows."""
         database = server.info.dbname
         for table in collations.partitioned_tables(server, doubted):
             try:
                 if (database, table) not in self._searched and text_partitions.has_misplaced_rows(server, table):
                     self._found_disorder = True
-                    self._fence_partitions(server, table, "it has rows in the wrong partitions", unfenced)
+                    self._protect_partitions(server, table, "it has rows in the wrong partitions", unprotected)
             except psycopg.Error as error:
                 if server.broken:
                     raise
                 self.unchecked.setdefault(database, []).append(f"table {table}: {_reason(error)}")
                 if must_prove:
-                    self._fence_partitions(server, table, "its partitions cannot be read", unfenced)
+                    self._protect_partitions(server, table, "its partitions cannot be read", unprotected)
             self._searched.add((database, table))
 
-    def _fence_partitions(self, server: Session, table: str, reason: str, unfenced: Problems) -> None:
+    def _protect_partitions(self, server: Session, table: str, reason: str, unprotected: Problems) -> None:
         database, problem = server.info.dbname, f"table {table}: {reason}"
         leaves = text_partitions.leaves(server, table)
-        self._fenced |= {(database, leaf) for leaf in leaves}
+        self._refusing |= {(database, leaf) for leaf in leaves}
         try:
             for leaf in leaves:
-                collations.fence_table(server, leaf)
+                collations.refuse_new_rows(server, leaf)
             problem += ", so it refuses new rows"
         except psycopg.Error as error:
-            unfenced.setdefault(database, []).append(f"{problem}, and {_reason(error)}")
+            unprotected.setdefault(database, []).append(f"{problem}, and {_reason(error)}")
         self.misordered.setdefault(database, []).append(problem)
 
     def _repair_b_trees(self, server: Session) -> None:
@@ -208,18 +208,18 @@ class Repair:
                 continue
             error = _attempt(self._check, server, index)
             if isinstance(error, errors.IndexCorrupted):
-                self._rebuild_or_fence(server, index, self.at_risk)
+                self._rebuild_or_protect(server, index, self.at_risk)
             elif error:
                 _note(self.unchecked, server, index, _reason(error))
 
-    def _rebuild_or_fence(self, server: Session, index: Index, unfenced: Problems) -> None:
+    def _rebuild_or_protect(self, server: Session, index: Index, unprotected: Problems) -> None:
         if not (error := _attempt(self._rebuild, server, index)):
             return
         reason = _reason(error)
         if index.guarded_table:
-            self._fenced.add((server.info.dbname, index.guarded_table))
-            if _attempt(collations.fence, server, index):
-                _note(unfenced, server, index, reason)
+            self._refusing.add((server.info.dbname, index.guarded_table))
+            if _attempt(_refuse_new_rows, server, index):
+                _note(unprotected, server, index, reason)
             else:
                 reason += ", so it refuses new rows"
         _note(self.misordered, server, index, reason)
@@ -233,16 +233,16 @@ class Repair:
                         _note(self.unchecked, server, index, _reason(error))
         if database in self.unchecked:
             return
-        for table in collations.fenced_tables(server):
-            if (database, table) not in self._fenced:
-                collations.lift_fence(server, table)
+        for table in collations.refusing_tables(server):
+            if (database, table) not in self._refusing:
+                collations.accept_new_rows(server, table)
         if database not in self.misordered:
             for statement in collations.outdated(server).values():
                 server.execute(statement.encode())
 
     def _doubted(self, server: Session) -> list[str]:
-        # A fence outlives the record in an upgrade.
-        checks_all = self._checks_all or self._is_check_due or collations.fenced_tables(server)
+        # The constraint outlives the record in an upgrade.
+        checks_all = self._checks_all or self._is_check_due or collations.refusing_tables(server)
         return collations.names(server) if checks_all else self._unproven.get(server.info.dbname, [])
 
     def _suspects(self, server: Session) -> list[Index]:
@@ -299,6 +299,10 @@ class Repair:
 
 def _options(server: Session) -> str:
     return f"{_OPTIONS} {login_options(server, always=True)}"
+
+
+def _refuse_new_rows(server: Session, index: Index) -> None:
+    collations.refuse_new_rows(server, index.guarded_table)
 
 
 def _attempt(step: Callable[[Session, Index], None], server: Session, index: Index) -> psycopg.Error | None:

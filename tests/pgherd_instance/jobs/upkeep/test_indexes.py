@@ -183,7 +183,7 @@ def test_a_closed_database_that_cannot_be_checked_opens_after_the_printed_fix(mo
     assert rows(moved, MISSED_CODES, "shop") == [(0,)]
 
 
-def test_duplicates_stop_no_restore_but_fence_their_table(moved: Server, tmp_path: Path) -> None:
+def test_duplicates_stop_no_restore_but_make_their_table_refuse_new_rows(moved: Server, tmp_path: Path) -> None:
     rows(moved, REPEATED_CODES, "shop")
     restored_data.prepare(conninfo(moved), tmp_path / "data")
     assert not gate.is_closed(tmp_path / "data")
@@ -239,7 +239,7 @@ INSERT INTO parts TABLE saved;
 """
 
 
-def test_rows_in_the_wrong_partition_fence_their_table(spilo: Server, tmp_path: Path) -> None:
+def test_rows_in_the_wrong_partition_make_their_table_refuse_new_rows(spilo: Server, tmp_path: Path) -> None:
     repeat = "INSERT INTO parts TABLE parts ON CONFLICT DO NOTHING RETURNING code"
     with promoted_copy(spilo, old_locales=True) as source:
         rows(source, f"ALTER EVENT TRIGGER frozen DISABLE; {PARTITIONS}", "shop")
@@ -257,7 +257,7 @@ def test_rows_in_the_wrong_partition_fence_their_table(spilo: Server, tmp_path: 
             assert rows(moved, repeat, "shop") == []
 
 
-def test_partitions_that_cannot_be_read_fence_their_table(moved: Server, tmp_path: Path) -> None:
+def test_partitions_that_cannot_be_read_make_their_table_refuse_new_rows(moved: Server, tmp_path: Path) -> None:
     rows(moved, f"ALTER EVENT TRIGGER frozen DISABLE; {PARTITIONS}", "shop")
     rows(moved, "ALTER TABLE low ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY", "shop")
     restored_data.prepare(conninfo(moved), tmp_path / "data")
