@@ -127,7 +127,7 @@ class WalDirectory:
         """True if the server switched to a newer timeline in or before this segment.
 
         Recovery reads the newer timeline's copy of the segment. PostgreSQL still tries to archive the older one, whose
-        content after the switch point differs between servers. A history file alone is no evidence: a former primary
+        content after the switch point differs between servers. A history file alone is no evidence: a previous primary
         receives it too, and its WAL after the switch point may be the only copy.
         """
         if not is_segment(name):

@@ -31,24 +31,24 @@ _PURPOSES = (
 
 
 def dropped_index(suspect: Suspect) -> Cause | None:
-    for scan in suspect.former_plan.scans:
-        table, former = suspect.plan.table(scan), suspect.former_plan.table(scan)
+    for scan in suspect.previous_plan.scans:
+        table, previous = suspect.plan.table(scan), suspect.previous_plan.table(scan)
         for index in scan.indexes:
-            keys = former.indexes.get(index) if former else None
-            if table and former and keys and keys not in table.indexes.values():
+            keys = previous.indexes.get(index) if previous else None
+            if table and previous and keys and keys not in table.indexes.values():
                 title = f"table {table.name} no longer has an index on {', '.join(keys)}"
-                fix = suspect.sql(_recreation(table, former, index), ONLINE)
+                fix = suspect.sql(_recreation(table, previous, index), ONLINE)
                 cause = suspect.cause(Kind.DROPPED_INDEX, title, f"it used the index {index}", fix)
                 return replace(cause, objects=(index, table.name))
     return None
 
 
-def _recreation(table: Table, former: Table, index: str) -> str:
+def _recreation(table: Table, previous: Table, index: str) -> str:
     if index in table.invalid:
         return f"REINDEX INDEX CONCURRENTLY {qualified(table.schema, index)}"
-    if (definition := former.definitions.get(index, "")) and definition.isprintable():
+    if (definition := previous.definitions.get(index, "")) and definition.isprintable():
         return definition.replace(" INDEX ", " INDEX CONCURRENTLY ", 1)
-    keys = former.indexes[index]
+    keys = previous.indexes[index]
     return Index(tuple(map(identifier, keys)), ("",) * len(keys)).on(table.sql)
 
 

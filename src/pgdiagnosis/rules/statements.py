@@ -123,7 +123,7 @@ def _compilation(suspect: Suspect) -> Cause | None:
 
 def _differing_settings(suspect: Suspect) -> list[str]:
     """Return the settings that differ between the usual plan and a new one."""
-    now, before = suspect.plan.settings, suspect.former_plan.settings
+    now, before = suspect.plan.settings, suspect.previous_plan.settings
     return [name for name in sorted({*now, *before}) if suspect.has_new_plan and now.get(name) != before.get(name)]
 
 
@@ -146,7 +146,7 @@ def _preceding_setting(suspect: Suspect) -> Cause | None:
 
 def _may_have_changed_plan(suspect: Suspect, change: Change) -> bool:
     """False if the plans from before and after the change are equal, or if the plan changed only later."""
-    before, now = suspect.former_plan, suspect.plan
+    before, now = suspect.previous_plan, suspect.plan
     if not (before.outline and now.outline):
         return True
     return suspect.has_new_plan == (before.at < change.at <= now.at)
@@ -169,7 +169,7 @@ def _blame_settings(suspect: Suspect, names: Sequence[str], verb: str) -> Cause:
     fixes: list[Fix] = []
     for name in names:
         details.append(recorded.get(name) or f"{name} is now {suspect.plan.settings.get(name, 'at its default')}")
-        advice = Fix("", f"set {name} back to {suspect.former_plan.settings.get(name, 'its default')}")
+        advice = Fix("", f"set {name} back to {suspect.previous_plan.settings.get(name, 'its default')}")
         fixes += _reversal(suspect, name) or (advice,)
     title = f"a change of {' or '.join(names)} {verb} the plan of a statement"
     return replace(suspect.cause(Kind.CHANGED_PLAN, title, "; ".join(details), *fixes), objects=tuple(names))
@@ -213,7 +213,7 @@ def _has_new_estimate(suspect: Suspect, table: Table) -> bool:
         rows = max((scan.rows for scan in plan.scans if own and plan.table(scan) == own), default=0)
         return max(1.0, rows) / max(1.0, own.rows if own else 0)
 
-    now, before = share(suspect.plan), share(suspect.former_plan)
+    now, before = share(suspect.plan), share(suspect.previous_plan)
     return max(now, before) >= 10 * min(now, before)
 
 
@@ -223,7 +223,7 @@ def _changed_plan(suspect: Suspect) -> Cause | None:
         return None
     table = max(suspect.tables, key=lambda table: table.analyzed or 0)
     title = f"the plan of a statement on {table.name} has changed"
-    if not table.analyzed or table.analyzed < suspect.former_plan.at or not _has_new_estimate(suspect, table):
+    if not table.analyzed or table.analyzed < suspect.previous_plan.at or not _has_new_estimate(suspect, table):
         # A small batch is enough if the statement asks for its new values.
         if _is_underestimated(suspect) and (cause := _stale_statistics(suspect, share=0)):
             return cause

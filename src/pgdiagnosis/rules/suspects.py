@@ -43,12 +43,14 @@ class Suspect:
         return self.work.plan or NO_PLAN
 
     @property
-    def former_plan(self) -> Plan:
+    def previous_plan(self) -> Plan:
         return self.before.plan or NO_PLAN
 
     @property
     def has_new_plan(self) -> bool:
-        return bool(self.plan.outline and self.former_plan.outline) and self.plan.outline != self.former_plan.outline
+        return (
+            bool(self.plan.outline and self.previous_plan.outline) and self.plan.outline != self.previous_plan.outline
+        )
 
     @property
     def is_new(self) -> bool:
@@ -192,8 +194,8 @@ class Suspect:
             yield f"plan: {self.plan}"
         if self.plan.problem:
             yield f"no plan: {self.plan.problem}"
-        if self.former_plan.outline not in ((), self.plan.outline):
-            yield f"plan before: {self.former_plan}"
+        if self.previous_plan.outline not in ((), self.plan.outline):
+            yield f"plan before: {self.previous_plan}"
         for inner in self.plan.inner:
             if not inner.function or (self.function and inner.function == self.function.id):
                 yield f"plan in {inner.origin}: {inner.plan}"

@@ -14,7 +14,7 @@ from pgherd.plan.volumes.last_copy import CLAIM, NOTHING
 
 
 async def confirm_release(kube: Kube, observed: Observed, step: Step) -> None:
-    """Raise Conflict if the step would endanger the last copy or a kept copy. An error of the read propagates."""
+    """Raise Conflict if the step would endanger the last copy or previous data. An error of the read propagates."""
     if released_by(observed, step) == NOTHING:
         return
     names = [name for instance in observed.instances for name in observed.claim_names_of(instance.name)]

@@ -34,7 +34,7 @@ class PreviousData(Part, frozen=True, kw_only=True):
 
     @property
     def may_have_unique_rows(self) -> bool:
-        """True unless the member recorded the opposite. Deletions ask :mod:`pgherd.plan.kept_data`."""
+        """True unless the member recorded the opposite. Deletions ask :mod:`pgherd.plan.previous_data`."""
         return self.superseded != "true"
 
     @property

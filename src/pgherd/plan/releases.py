@@ -1,6 +1,6 @@
-"""Derives which pods, volumes and kept copies a step releases, and asks whether it may.
+"""Derives which pods, volumes and previous data a step releases, and asks whether it may.
 
-:mod:`pgherd.plan.volumes.last_copy` guards the cluster's data, and :mod:`pgherd.plan.kept_data` its previous data.
+:mod:`pgherd.plan.volumes.last_copy` guards the cluster's data, and :mod:`pgherd.plan.previous_data` its previous data.
 
 Invariant: every step passes :func:`objection` twice: in the planner, and in the executor with claims that were just
 read. A step is judged by what it writes, whichever concern planned it. A kind of step that this module does not know
@@ -21,13 +21,13 @@ from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.kept_data.decision import Cause, Deletion
-from pgherd.plan.kept_data.guard import why_kept, why_not_delete
-from pgherd.plan.kept_data.records import kept_copies, members_with_volumes
 from pgherd.plan.leadership.election import GrantLead
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations import steps as operation_steps
 from pgherd.plan.operations.steps import DeletePreviousData, ForOperation, RebuildMember, StartRestore, StartUpgrade
+from pgherd.plan.previous_data.decision import Cause, Deletion
+from pgherd.plan.previous_data.guard import why_kept, why_not_delete
+from pgherd.plan.previous_data.records import members_with_volumes, previous_copies
 from pgherd.plan.steps import Adopt, Apply, Delete, Manifest, PatchObject, Step
 from pgherd.plan.store_steps import ReleaseLock
 from pgherd.plan.volumes.last_copy import (
@@ -77,13 +77,13 @@ RELEASE_NOTHING = (
 
 
 def objection(observed: Observed, step: Step) -> str:
-    """Return why the step would endanger the last copy of the data, or a kept copy; empty if it may run."""
+    """Return why the step would endanger the last copy of the data, or previous data; empty if it may run."""
     release = released_by(observed, step)
     return why_not_release(observed, release) or _why_not_discard(observed, step, release)
 
 
 def why_not_remove(observed: Observed, statefulset: Manifest, replicas: int) -> str:
-    """Return why a kept copy prevents that this StatefulSet is written with ``replicas``; otherwise empty.
+    """Return why previous data prevents that this StatefulSet is written with ``replicas``; otherwise empty.
 
     A cluster that only stops keeps its volumes for its next start.
     """
@@ -101,7 +101,7 @@ def _why_not_discard(observed: Observed, step: Step, release: Release) -> str:
         case ForOperation():
             return _why_not_discard(observed, step.step, release)
         case DeletePreviousData():
-            copies = (kept for kept in kept_copies(observed) if kept.member == step.member)
+            copies = (kept for kept in previous_copies(observed) if kept.member == step.member)
             named = (kept for kept in copies if step.identifiers is None or kept.copy.identifier in step.identifiers)
             reasons = [why_kept(observed, kept, step.deletion) for kept in named]
         case RebuildMember():

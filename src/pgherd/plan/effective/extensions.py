@@ -16,7 +16,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.pods import troubles
 from pgherd.facts.verdicts import FieldVerdict, Outcome, Scope
 from pgherd.plan.comparison.extensions import entries_in_effect
-from pgherd.plan.kept_data.guard import in_the_way
+from pgherd.plan.previous_data.guard import in_the_way
 
 
 def removed_extensions(observed: Observed, manifest: Postgresql) -> Sequence[Extension]:

@@ -141,7 +141,7 @@ def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, s
         if isinstance(observed.patroni, PatroniCluster) and observed.patroni.paused:
             return f"Patroni is paused and would not start PostgreSQL again; run pgherd resume {observed.key.name}"
         if chosen.refuses_writes and not others:
-            # The new pod of a former standby cluster could not read the rest of its source's archive.
+            # The new pod of a promoted standby cluster could not read the rest of its source's archive.
             return f"{chosen.name} is still being promoted"
     if is_becoming_synchronous(observed, chosen, cluster.now):
         return f"Patroni is making {chosen.name} a synchronous standby, and commits would keep waiting for it"

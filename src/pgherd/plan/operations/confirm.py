@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.api.operation import Phase
-from pgherd.facts.kept_copies import Rows
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.previous_copies import Rows
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.kept_data.decision import Cause, Deletion, Objection
-from pgherd.plan.kept_data.guard import objection_to, why_kept
-from pgherd.plan.kept_data.records import ROLLBACK_PERIOD, Kept, kept_copies, parse_time
 from pgherd.plan.operations.previous_data import deletions, renunciations
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
+from pgherd.plan.previous_data.decision import Cause, Deletion, Objection
+from pgherd.plan.previous_data.guard import objection_to, why_kept
+from pgherd.plan.previous_data.records import ROLLBACK_PERIOD, PreviousCopy, parse_time, previous_copies
 from pgherd.plan.stranded import describe_stranded
 
 EXPIRED = "expired"
@@ -26,7 +26,7 @@ EXPIRED = "expired"
 def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Delete the previous data that the request means."""
     observed, deletion = cluster.observed, _deletion(cluster, operation)
-    copies = [kept for kept in kept_copies(observed) if not kept.is_settled]
+    copies = [kept for kept in previous_copies(observed) if not kept.is_settled]
     if copies and (stranded := describe_stranded(observed)):
         return failed(f"the previous data may be the last copy: {stranded}")
     objections = [(kept, objection_to(observed, kept, deletion)) for kept in copies]
@@ -49,7 +49,7 @@ def _deletion(cluster: Cluster, operation: PostgresOperation) -> Deletion:
     return Deletion(Cause.CONFIRMATION, parse_time(operation.metadata.creation_timestamp) or cluster.now, identifiers)
 
 
-def _without_pods(cluster: Cluster, due: list[Kept], spared: str) -> Progress:
+def _without_pods(cluster: Cluster, due: list[PreviousCopy], spared: str) -> Progress:
     """Give up the copies that no pod can delete now, and end. ``spared`` says why another copy stays."""
     if unrecorded := next((kept.member for kept in due if cluster.observed.claim_used_by(kept.member) is None), ""):
         return pending(f"{unrecorded} keeps the previous data but is not running")
@@ -62,7 +62,7 @@ def _without_pods(cluster: Cluster, due: list[Kept], spared: str) -> Progress:
 def due_confirmations(cluster: Cluster) -> Iterator[tuple[str, str]]:
     """Yield the name and the reason of the ``Confirm`` that the operator must create now, if any."""
     observed, expiry = cluster.observed, Deletion(Cause.EXPIRY, cluster.now)
-    reported, operations = [one for one in kept_copies(observed) if one.reporter], observed.operations
+    reported, operations = [one for one in previous_copies(observed) if one.reporter], observed.operations
     if not reported or any(objection_to(observed, one, expiry) for one in reported):
         return
     if operations is None or observed.leader is None:

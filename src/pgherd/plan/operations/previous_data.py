@@ -1,21 +1,21 @@
-"""What the operations ask about previous data, and the steps that delete it (:mod:`pgherd.plan.kept_data`)."""
+"""What the operations ask about previous data, and the steps that delete it (:mod:`pgherd.plan.previous_data`)."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.kept_copies import Rows
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.previous_copies import Rows
 from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.kept_data.decision import Cause, Deletion
-from pgherd.plan.kept_data.guard import describe, in_the_way, objection_to, why_kept
-from pgherd.plan.kept_data.marks import give_up, plan_records
-from pgherd.plan.kept_data.records import Kept
 from pgherd.plan.operations.pod_job import step_in
 from pgherd.plan.operations.steps import DeletePreviousData, ForOperation
 from pgherd.plan.plan import Blocked
+from pgherd.plan.previous_data.decision import Cause, Deletion
+from pgherd.plan.previous_data.guard import describe, in_the_way, objection_to, why_kept
+from pgherd.plan.previous_data.marks import give_up, plan_records
+from pgherd.plan.previous_data.records import PreviousCopy
 from pgherd.plan.steps import PatchObject, Step
 from pgherd.plan.volumes.last_copy import CLAIM
 from pgjobs import DELETE_PREVIOUS_DATA, Goal, Request
@@ -75,7 +75,9 @@ def delete_previous_data(cluster: Cluster, operation: PostgresOperation) -> Iter
     yield from renunciations(cluster, due)
 
 
-def deletions(operation: PostgresOperation, due: Sequence[Kept], deletion: Deletion) -> Iterator[DeletePreviousData]:
+def deletions(
+    operation: PostgresOperation, due: Sequence[PreviousCopy], deletion: Deletion
+) -> Iterator[DeletePreviousData]:
     """Ask the pods that report these copies to delete them."""
     for kept in due:
         if kept.reporter is not None:
@@ -87,7 +89,7 @@ def deletions(operation: PostgresOperation, due: Sequence[Kept], deletion: Delet
             yield step_in(kept.reporter, operation, DeletePreviousData, request=request, deletion=deletion)
 
 
-def renunciations(cluster: Cluster, due: Sequence[Kept]) -> Iterator[PatchObject]:
+def renunciations(cluster: Cluster, due: Sequence[PreviousCopy]) -> Iterator[PatchObject]:
     """Give up those of the copies that no pod reports."""
     away = [kept for kept in due if kept.reporter is None]
     for member in dict.fromkeys(kept.member for kept in away):

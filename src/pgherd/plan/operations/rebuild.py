@@ -14,12 +14,12 @@ from datetime import datetime, timedelta
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.kept_data.decision import Cause, Deletion
-from pgherd.plan.kept_data.guard import why_not_delete
 from pgherd.plan.operations.new_volumes import replace_volumes
 from pgherd.plan.operations.pod_job import is_paused
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import COPYING, RebuildMember
+from pgherd.plan.previous_data.decision import Cause, Deletion
+from pgherd.plan.previous_data.guard import why_not_delete
 
 COPY, COPY_AGAIN, NEW_VOLUME = "copy", "copy again", "new volume"
 SHOWS_WITHIN = timedelta(seconds=20)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from pgherd.plan.kept_data.decision import Deletion
+from pgherd.plan.previous_data.decision import Deletion
 from pgherd.plan.steps import Impact, Manifest, PatchObject, Step
 from pgjobs import ROLLBACK, Goal, Request
 from pgjobs.cutover import CutoverArguments, DeletionArguments, RestoreArguments, UpgradeArguments

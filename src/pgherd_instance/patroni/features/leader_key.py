@@ -9,7 +9,7 @@ With synchronous replication, only members that have every acknowledged commit c
 at once. The same holds for a standby cluster, whose source has all commits.
 
 During a rollback, the key is also released at once, and the WAL position is cleared. It belongs to the abandoned data,
-and would make the member with the kept data look like a lagging replica forever. That member clears it too, but a
+and would make the member with the previous data look like a lagging replica forever. That member clears it too, but a
 leader that notices the rollback late publishes it again.
 """
 

@@ -22,7 +22,8 @@ reason, in Patroni's ``/cluster`` and in the pod annotation ``status``. Without 
 usual if it has a control file.
 
 A leader with another system identifier is never a better copy. At the start of a rollback, it serves the abandoned data
-until its next cycle. The member that has swapped in the kept data has the only copy, and must not rewind or delete it.
+until its next cycle. The member that has swapped in the previous data has the only copy, and must not rewind or delete
+it.
 """
 
 from __future__ import annotations

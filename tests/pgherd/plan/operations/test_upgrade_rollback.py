@@ -44,7 +44,7 @@ def test_the_previous_data_of_two_upgrades_is_not_confused() -> None:
 
 @pytest.mark.parametrize("previous", ["16", "17", "18"], ids=["two rollbacks", "a restore", "one rollback"])
 def test_previous_data_with_additional_rows_waits_for_a_user(previous: str) -> None:
-    """With two kept copies, a rollback could use the older one.
+    """With two copies of previous data, a rollback could use the older one.
 
     No timer runs meanwhile, and the condition names the command, even outside the maintenance window.
     """

@@ -87,7 +87,7 @@ def test_upgrade_and_rollback(pods: Pods) -> None:
         "PATCH", f"configmaps/{scope}-leader", {"metadata": {"annotations": {"failsafe": json.dumps({first.name: ""})}}}
     )
     annotations = {"metadata": {"annotations": {"initialize": kept["identifier"]}}}
-    # The leader stops last. The position of its data must not make the kept data look like a lagging replica.
+    # The leader stops last. The position of its data must not make the previous data look like a lagging replica.
     (checkpointer,) = first.running("checkpointer")
     signal_all([checkpointer], signal.SIGSTOP)
     pods.api.call("PATCH", f"configmaps/{scope}-config", annotations)
@@ -156,8 +156,8 @@ def test_an_interrupted_restore_gives_its_space_to_an_upgrade(pods: Pods) -> Non
 
 
 @pytest.mark.parametrize("name", ["late", "killed"])
-def test_the_kept_data_survives_a_leader_that_notices_the_rollback_late(pods: Pods, name: str) -> None:
-    """The keeper finds a primary that has the leader lock, and whose history differs from that of the kept data."""
+def test_the_previous_data_survives_a_leader_that_notices_the_rollback_late(pods: Pods, name: str) -> None:
+    """The keeper finds a primary that has the leader lock, and whose history differs from that of the previous data."""
     configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": {**DCS, "ttl": PATIENCE}}}
     first, second = made = cluster(pods, name, 2, SPILO_CONFIGURATION=json.dumps(configuration))
     assert upgrade(first, 2) == ""

@@ -6,11 +6,11 @@ from collections.abc import Container, Iterator, Sequence
 
 from msgspec.structs import replace
 
-from pgherd.facts.kept_copies import KeptCopy, Rows, annotation_of, stored_copies
 from pgherd.facts.observed import Observed
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.previous_copies import CopyRecord, Rows, annotation_of, stored_copies
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.kept_data.records import (
+from pgherd.plan.previous_data.records import (
     current_identifier,
     has_volume,
     is_planned,
@@ -63,9 +63,9 @@ def _coming_switch(observed: Observed, acting: Container[str]) -> PostgresOperat
     return None if has_switched else operation
 
 
-def _mark(observed: Observed, switch: PostgresOperation, member: str, *, keeps_copy: bool) -> KeptCopy:
+def _mark(observed: Observed, switch: PostgresOperation, member: str, *, keeps_copy: bool) -> CopyRecord:
     leader, may_take_over = observed.leader, keeps_copy and switch.spec.action == "Revert"
-    return KeptCopy(
+    return CopyRecord(
         identifier=current_identifier(observed),
         version=observed.server_version,
         operation=switch.metadata.uid,
@@ -74,7 +74,7 @@ def _mark(observed: Observed, switch: PostgresOperation, member: str, *, keeps_c
     )
 
 
-def _write(cluster: Cluster, member: str, records: Sequence[KeptCopy]) -> Iterator[PatchObject]:
+def _write(cluster: Cluster, member: str, records: Sequence[CopyRecord]) -> Iterator[PatchObject]:
     observed, now = cluster.observed, cluster.now.replace(microsecond=0)
     dated = [one if one.since or is_planned(observed, one) else replace(one, since=now) for one in records]
     claim, text = observed.claim_used_by(member), annotation_of(sorted(dated, key=lambda one: one.identifier))
@@ -90,7 +90,7 @@ def _write(cluster: Cluster, member: str, records: Sequence[KeptCopy]) -> Iterat
         )
 
 
-def _describe(observed: Observed, copy: KeptCopy) -> str:
+def _describe(observed: Observed, copy: CopyRecord) -> str:
     if is_planned(observed, copy):
         return "the current data may be set aside"
     return {

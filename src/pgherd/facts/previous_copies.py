@@ -28,7 +28,7 @@ class Rows(StrEnum):
     """The user has confirmed their deletion while the member did not run."""
 
 
-class KeptCopy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+class CopyRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Data that an upgrade, restore or rollback sets aside. An empty ``identifier`` or ``version`` is unknown."""
 
     identifier: str = ""
@@ -44,15 +44,15 @@ class KeptCopy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Set only if its upgrade has succeeded, or if it is given up."""
 
 
-def stored_copies(claim: PersistentVolumeClaim | None) -> tuple[KeptCopy, ...]:
+def stored_copies(claim: PersistentVolumeClaim | None) -> tuple[CopyRecord, ...]:
     """Return the records on a claim. An annotation that cannot be read stands for one unknown copy."""
     text = claim.metadata.annotations.get(KEPT_COPIES, "") if claim is not None else ""
     try:
-        return msgspec.json.decode(text, type=tuple[KeptCopy, ...]) if text else ()
+        return msgspec.json.decode(text, type=tuple[CopyRecord, ...]) if text else ()
     except msgspec.MsgspecError:
-        return (KeptCopy(rows=Rows.UNKNOWN),)
+        return (CopyRecord(rows=Rows.UNKNOWN),)
 
 
-def annotation_of(copies: Sequence[KeptCopy]) -> str | None:
+def annotation_of(copies: Sequence[CopyRecord]) -> str | None:
     """Return the value of the annotation with these records; None removes it."""
     return msgspec.json.encode(copies).decode() if copies else None

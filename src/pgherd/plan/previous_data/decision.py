@@ -1,4 +1,4 @@
-"""Decides whether a kept copy may be deleted. It is pure, and tested with all states.
+"""Decides whether a copy of previous data may be deleted. It is pure, and tested with all states.
 
 ====================================  ================  ==============  ================  ============
 Cause                                 ``UNKNOWN``,      ``CARRIED``     While a rollback  ``GIVEN_UP``
@@ -27,8 +27,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum, auto
 
-from pgherd.facts.kept_copies import KeptCopy, Rows
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.previous_copies import CopyRecord, Rows
 from pgherd.fields.operation_stages import StageName
 
 
@@ -64,7 +64,7 @@ class Objection(Enum):
     ROLLBACK_WAITS = auto()
 
 
-def decide(copy: KeptCopy, deletion: Deletion, unfinished: Sequence[PostgresOperation]) -> Objection | None:
+def decide(copy: CopyRecord, deletion: Deletion, unfinished: Sequence[PostgresOperation]) -> Objection | None:
     """Return why the copy must stay; None if it may be deleted."""
     if copy.rows is Rows.GIVEN_UP:
         return None
@@ -72,14 +72,14 @@ def decide(copy: KeptCopy, deletion: Deletion, unfinished: Sequence[PostgresOper
     return objection or (Objection.ROLLBACK_WAITS if any(rollbacks_ahead(deletion, unfinished)) else None)
 
 
-def _unless_meant(copy: KeptCopy, deletion: Deletion) -> Objection | None:
+def _unless_meant(copy: CopyRecord, deletion: Deletion) -> Objection | None:
     if deletion.identifiers and copy.identifier and copy.identifier not in deletion.identifiers:
         return Objection.NOT_NAMED
     is_older = copy.since is not None and deletion.at is not None and copy.since <= deletion.at
     return None if is_older else Objection.NEWER
 
 
-def _unless_spare(copy: KeptCopy, deletion: Deletion) -> Objection | None:
+def _unless_spare(copy: CopyRecord, deletion: Deletion) -> Objection | None:
     if deletion.cause is Cause.REBUILD and copy.rows is Rows.UNKNOWN and copy.of_replica:
         return None
     if copy.rows is not Rows.CARRIED:

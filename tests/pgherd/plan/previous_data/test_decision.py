@@ -1,4 +1,4 @@
-"""The table of :mod:`pgherd.plan.kept_data.decision`."""
+"""The table of :mod:`pgherd.plan.previous_data.decision`."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from pgherd.facts.kept_copies import KeptCopy, Rows
 from pgherd.facts.operations import PostgresOperation
-from pgherd.plan.kept_data.decision import Cause, Deletion, Objection, decide
+from pgherd.facts.previous_copies import CopyRecord, Rows
+from pgherd.plan.previous_data.decision import Cause, Deletion, Objection, decide
 from tests.pgherd.plan.worlds import NOW, decoded
 from tests.support.kube.operation_objects import operation
 
 DAY = timedelta(days=1)
-EXPIRED = KeptCopy(identifier="7", rows=Rows.CARRIED, since=NOW - 8 * DAY, expires=NOW - DAY)
+EXPIRED = CopyRecord(identifier="7", rows=Rows.CARRIED, since=NOW - 8 * DAY, expires=NOW - DAY)
 MAY_DELETE = {
     Rows.UNKNOWN: {Cause.CONFIRMATION},
     Rows.UNIQUE: {Cause.CONFIRMATION},

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from pgherd.facts.patroni_state import PatroniState
-from pgherd.plan.kept_data.marks import RecordCopies
 from pgherd.plan.operations.steps import DeletePreviousData, ForOperation
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
+from pgherd.plan.previous_data.marks import RecordCopies
 from pgherd.plan.steps import Apply, PatchObject
 from pgjobs.keys import KEPT_COPIES, PREVIOUS_DATA, UPGRADE_SUCCEEDED_AT
 from tests.pgherd.plan.claims import bound_claim

@@ -5,25 +5,25 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.facts.kept_copies import Rows
 from pgherd.facts.observed import Observed
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.previous_copies import Rows
 from pgherd.facts.volume_kinds import KINDS
-from pgherd.plan.kept_data.decision import Deletion, Objection, decide, rollbacks_ahead
-from pgherd.plan.kept_data.records import Kept, kept_copies, switches
+from pgherd.plan.previous_data.decision import Deletion, Objection, decide, rollbacks_ahead
+from pgherd.plan.previous_data.records import PreviousCopy, previous_copies, switches
 
 
 def why_not_delete(observed: Observed, members: Container[str], deletion: Deletion, command: str = "") -> str:
     """Return why the copies of these members must stay, and the cure; empty if they may all be deleted."""
-    copies = (kept for kept in kept_copies(observed) if kept.member in members)
+    copies = (kept for kept in previous_copies(observed) if kept.member in members)
     return next(filter(None, (why_kept(observed, kept, deletion, command) for kept in copies)), "")
 
 
-def objection_to(observed: Observed, kept: Kept, deletion: Deletion) -> Objection | None:
+def objection_to(observed: Observed, kept: PreviousCopy, deletion: Deletion) -> Objection | None:
     return decide(kept.copy, deletion, _unfinished(observed))
 
 
-def why_kept(observed: Observed, kept: Kept, deletion: Deletion, command: str = "") -> str:
+def why_kept(observed: Observed, kept: PreviousCopy, deletion: Deletion, command: str = "") -> str:
     """Return why this copy must stay, and the cure; empty if it may be deleted. See :func:`describe`."""
     match objection_to(observed, kept, deletion):
         case None:
@@ -40,21 +40,21 @@ def why_kept(observed: Observed, kept: Kept, deletion: Deletion, command: str = 
             return describe(observed, kept, command)
 
 
-def describe(observed: Observed, kept: Kept, command: str = "") -> str:
+def describe(observed: Observed, kept: PreviousCopy, command: str = "") -> str:
     """Say that a copy is in the way. ``command`` is ``upgrade`` or ``restore``, which have the same flags."""
     keeps = "has not reported whether it keeps" if kept.copy.rows is Rows.UNKNOWN else "keeps"
     return f"{kept.member} {keeps} previous data. To fix: {_cure(observed, kept, command)}"
 
 
-def in_the_way(observed: Observed) -> Iterator[Kept]:
+def in_the_way(observed: Observed) -> Iterator[PreviousCopy]:
     """Yield the copies that an operation must consider. It does not touch the retained claims of removed members."""
     declared = observed.manifest.spec.number_of_instances if isinstance(observed.manifest, Postgresql) else 0
     count = max(declared, observed.statefulset.spec.replicas if observed.statefulset is not None else 0)
     members = {f"{observed.key.name}-{ordinal}" for ordinal in range(count)} | {one.name for one in observed.instances}
-    return (kept for kept in kept_copies(observed) if kept.member in members and not kept.is_settled)
+    return (kept for kept in previous_copies(observed) if kept.member in members and not kept.is_settled)
 
 
-def _cure(observed: Observed, kept: Kept, command: str) -> str:
+def _cure(observed: Observed, kept: PreviousCopy, command: str) -> str:
     """A confirmation waits for a running switch, which in turn may wait for this very member."""
     switch = next((one for one in _unfinished(observed) if one.is_running and switches(one)), None)
     confirm = f"{_command(observed, kept, command)} --confirm"
@@ -68,7 +68,7 @@ def _cure(observed: Observed, kept: Kept, command: str) -> str:
     return f"start that member, or give up its volume with kubectl delete {' '.join(objects)}"
 
 
-def _command(observed: Observed, kept: Kept, command: str) -> str:
+def _command(observed: Observed, kept: PreviousCopy, command: str) -> str:
     return f"pgherd {command or ('upgrade' if kept.copy.rows is Rows.CARRIED else 'restore')} {observed.key.name}"
 
 

@@ -1,4 +1,4 @@
-"""Derives the kept copies from the records on the claims, the reports of the pods and the operations.
+"""Derives the copies of previous data from the records on the claims, the reports of the pods and the operations.
 
 Invariant: a record ends only when its member serves the current data and does not report that copy, or when its switch
 has not taken place. A pod that is missing or starting changes nothing. Each pass derives the records again, so they
@@ -27,9 +27,9 @@ from msgspec.structs import replace
 
 from pgherd.api.operation import Phase
 from pgherd.facts.instances import Instance
-from pgherd.facts.kept_copies import KeptCopy, Rows, stored_copies
 from pgherd.facts.observed import Observed
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.previous_copies import CopyRecord, Rows, stored_copies
 from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.fields.operation_stages import StageName
 from pgjobs.keys import UPGRADE_SUCCEEDED_AT
@@ -40,11 +40,11 @@ _LAST_TIME = datetime.max.replace(tzinfo=UTC) - 2 * ROLLBACK_PERIOD
 
 
 @dataclass(frozen=True)
-class Kept:
+class PreviousCopy:
     """A copy on a member's volume. ``reporter`` is the pod that reports it and can delete it, if there is one."""
 
     member: str
-    copy: KeptCopy
+    copy: CopyRecord
     reporter: Instance | None
 
     @property
@@ -53,7 +53,7 @@ class Kept:
         return self.reporter is None and self.copy.rows is Rows.GIVEN_UP
 
 
-def kept_copies(observed: Observed) -> Iterator[Kept]:
+def previous_copies(observed: Observed) -> Iterator[PreviousCopy]:
     """Yield every copy that exists or may exist, also on the claims of members that have no pod."""
     for member in members_with_volumes(observed):
         instance = _instance(observed, member)
@@ -61,7 +61,7 @@ def kept_copies(observed: Observed) -> Iterator[Kept]:
         for copy in records_of(observed, member):
             if not is_planned(observed, copy):
                 is_reported = report is not None and report.identifier == copy.identifier and not report.awaits
-                yield Kept(member, copy, instance if is_reported else None)
+                yield PreviousCopy(member, copy, instance if is_reported else None)
 
 
 def members_with_volumes(observed: Observed) -> list[str]:
@@ -70,7 +70,7 @@ def members_with_volumes(observed: Observed) -> list[str]:
     return [f"{observed.key.name}-{ordinal}" for ordinal in sorted(ordinals)]
 
 
-def records_of(observed: Observed, member: str) -> tuple[KeptCopy, ...]:
+def records_of(observed: Observed, member: str) -> tuple[CopyRecord, ...]:
     """Return the records that a member's claim should have, without new plans."""
     instance = _instance(observed, member)
     known = stored_copies(observed.claim_used_by(member)) or _presumed(observed, member)
@@ -84,7 +84,7 @@ def records_of(observed: Observed, member: str) -> tuple[KeptCopy, ...]:
     return tuple(_dated(observed, records[identifier]) for identifier in sorted(records))
 
 
-def is_planned(observed: Observed, copy: KeptCopy) -> bool:
+def is_planned(observed: Observed, copy: CopyRecord) -> bool:
     """True if the operation that would set this data aside is still to switch."""
     operation = _operation(observed, copy)
     is_open = operation is not None and may_still_switch(operation) and _is_only_marked(copy)
@@ -129,17 +129,17 @@ def _serves_current_data(observed: Observed, instance: Instance) -> bool:
     return instance.status.system_identifier in ("", current_identifier(observed))
 
 
-def _is_only_marked(copy: KeptCopy) -> bool:
+def _is_only_marked(copy: CopyRecord) -> bool:
     return copy.rows is Rows.UNKNOWN and copy.since is None
 
 
-def _is_void(observed: Observed, copy: KeptCopy) -> bool:
+def _is_void(observed: Observed, copy: CopyRecord) -> bool:
     """True if the operation has ended or was deleted without a switch."""
     is_current = bool(copy.identifier) and copy.identifier == current_identifier(observed)
     return is_current and _is_only_marked(copy) and not is_planned(observed, copy)
 
 
-def _with_report(observed: Observed, copy: KeptCopy, report: PreviousData) -> KeptCopy:
+def _with_report(observed: Observed, copy: CopyRecord, report: PreviousData) -> CopyRecord:
     copy = replace(copy, identifier=report.identifier, version=report.version)
     if copy.rows is Rows.GIVEN_UP or (copy.rows is Rows.CARRIED and not report.may_have_unique_rows):
         return copy
@@ -150,7 +150,7 @@ def _with_report(observed: Observed, copy: KeptCopy, report: PreviousData) -> Ke
     return replace(copy, rows=Rows.UNKNOWN if report.awaits else Rows.UNIQUE, expires=None)
 
 
-def _success(observed: Observed, copy: KeptCopy) -> datetime | None:
+def _success(observed: Observed, copy: CopyRecord) -> datetime | None:
     """Return when the upgrade that has set this copy aside succeeded. A success before its switch is another's."""
     if (operation := _operation(observed, copy)) is not None:
         is_success = operation.spec.action == "Upgrade" and operation.status.phase == Phase.SUCCEEDED
@@ -160,14 +160,14 @@ def _success(observed: Observed, copy: KeptCopy) -> datetime | None:
     return noted if is_later else None
 
 
-def _dated(observed: Observed, copy: KeptCopy) -> KeptCopy:
+def _dated(observed: Observed, copy: CopyRecord) -> CopyRecord:
     operation = _operation(observed, copy)
     if copy.since is not None or operation is None:
         return copy
     return replace(copy, since=parse_time(operation.status.completion_time))
 
 
-def _adopted(observed: Observed, report: PreviousData) -> KeptCopy:
+def _adopted(observed: Observed, report: PreviousData) -> CopyRecord:
     """Return the record of a reported copy that has no mark, as after a switch by pgherd 0.3.0."""
     if report.may_have_unique_rows:
         last = _latest(one for one in _begun(observed) if switches(one) and one.spec.action != "Upgrade")
@@ -175,14 +175,14 @@ def _adopted(observed: Observed, report: PreviousData) -> KeptCopy:
         upgrades = (one for one in observed.operations or () if switches(one) and one.status.steps)
         last = _latest(one for one in upgrades if one.spec.arguments.get("to") == observed.server_version)
     if last is not None:
-        return KeptCopy(rows=Rows.UNKNOWN, operation=last.metadata.uid)
+        return CopyRecord(rows=Rows.UNKNOWN, operation=last.metadata.uid)
     # The upper half of a system identifier is the time at which that data was created.
     current = current_identifier(observed)
     created = int(current) >> 32 if current.isdecimal() else 0
-    return KeptCopy(rows=Rows.UNKNOWN, since=datetime.fromtimestamp(created % 2**32, UTC))
+    return CopyRecord(rows=Rows.UNKNOWN, since=datetime.fromtimestamp(created % 2**32, UTC))
 
 
-def _presumed(observed: Observed, member: str) -> tuple[KeptCopy, ...]:
+def _presumed(observed: Observed, member: str) -> tuple[CopyRecord, ...]:
     """Return the copy that the last restore or rollback has left on this member, if its claim has no record."""
     last = _latest(one for one in _begun(observed) if switches(one) or one.spec.action == "Confirm")
     claim = observed.claim_used_by(member)
@@ -191,7 +191,7 @@ def _presumed(observed: Observed, member: str) -> tuple[KeptCopy, ...]:
     facts = {name: value for step in last.status.steps for name, value in step.before.items()}
     if facts.get("member") != member or (claim.metadata.creation_timestamp or "") > (last.status.start_time or ""):
         return ()
-    return (KeptCopy(identifier=facts.get("replaces", ""), operation=last.metadata.uid, rows=Rows.UNKNOWN),)
+    return (CopyRecord(identifier=facts.get("replaces", ""), operation=last.metadata.uid, rows=Rows.UNKNOWN),)
 
 
 def _begun(observed: Observed) -> Iterator[PostgresOperation]:
@@ -202,7 +202,7 @@ def _latest(operations: Iterable[PostgresOperation]) -> PostgresOperation | None
     return max(operations, key=lambda one: (one.status.start_time or "", one.is_running), default=None)
 
 
-def _operation(observed: Observed, copy: KeptCopy) -> PostgresOperation | None:
+def _operation(observed: Observed, copy: CopyRecord) -> PostgresOperation | None:
     return next((one for one in observed.operations or () if one.metadata.uid == copy.operation), None)
 
 
