@@ -98,7 +98,9 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
     elif not summarizes:
         made = "summarize_wal is off"
     else:
-        made = objection(archive, stored, parent) or _increment(archive, data, conninfo, identity, parent, policy)
+        made = obstacle_to_increment(archive, stored, parent) or _increment(
+            archive, data, conninfo, identity, parent, policy
+        )
     if isinstance(made, Backup):
         backup = made
     else:
@@ -185,7 +187,7 @@ def parent_of(
     return newest
 
 
-def objection(archive: Archive, stored: tuple[Backup, ...], parent: Backup) -> str:
+def obstacle_to_increment(archive: Archive, stored: tuple[Backup, ...], parent: Backup) -> str:
     """Return why the parent's chain is too unsound for an increment, or ''. Raises Unavailable."""
     chain = survey_backups(archive, Contents(Contents(stored).chain(parent) or (parent,)))
     key = f"{parent.name} was encrypted otherwise, or not at all" if chain.earlier_key else ""

@@ -160,7 +160,10 @@ def test_an_increment_needs_a_parent_with_the_same_key(tmp_path: Path, home: Pat
             later = open_archive({"WALG_FILE_PREFIX": str(tmp_path), **others})
             # With a public key alone the earlier key cannot be identified.
             if others != public or keys in ({}, public):
-                assert (not backup.objection(later, (parent,), parent)) == (others in fitting), (keys, others)
+                assert (not backup.obstacle_to_increment(later, (parent,), parent)) == (others in fitting), (
+                    keys,
+                    others,
+                )
 
 
 @pytest.mark.cluster

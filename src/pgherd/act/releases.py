@@ -8,7 +8,7 @@ from pgherd.errors import Conflict
 from pgherd.facts.observed import Observed
 from pgherd.kube.claims import read_claims
 from pgherd.kube.client import Kube
-from pgherd.plan.releases import objection, released_by
+from pgherd.plan.releases import obstacle_to, released_by
 from pgherd.plan.steps import Step
 from pgherd.plan.volumes.last_copy import CLAIM, NOTHING
 
@@ -20,5 +20,5 @@ async def confirm_release(kube: Kube, observed: Observed, step: Step) -> None:
     names = [name for instance in observed.instances for name in observed.claim_names_of(instance.name)]
     claims = await read_claims(kube, observed.key.namespace, names)
     current = replace(observed, children={**observed.children, CLAIM: claims}, uncached_claims={})
-    if reason := objection(current, step):
+    if reason := obstacle_to(current, step):
         raise Conflict(reason, code=409)

@@ -49,7 +49,7 @@ from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.operations.cancellation import plan_cancellations
 from pgherd.plan.operations.operations import Turn, plan_operations, queue
 from pgherd.plan.plan import Blocked
-from pgherd.plan.releases import objection, released_by_scaling, why_not_remove
+from pgherd.plan.releases import obstacle_to, released_by_scaling, why_not_remove
 from pgherd.plan.start_obstacles import why_not_stop
 from pgherd.plan.steps import Apply, ChangeClusterRole, Delete, Impact, RestartMember, Step, Switchover, Wait
 from pgherd.plan.volumes.last_copy import why_not_release
@@ -152,9 +152,9 @@ class Pass(Cluster):
         writes, waits = _has(self.pods, Apply, Delete), bool(self.disturbing_operation())
         return tuple(plan_rolling_update(self, self._outdated, being_written=writes, only_repairs=waits))
 
-    def objection(self, step: Step) -> str:
+    def obstacle_to(self, step: Step) -> str:
         """Return why the step must not run, whichever concern has planned it; empty if it may."""
-        return objection(self.observed, step) or why_not_stop(self.observed, step)
+        return obstacle_to(self.observed, step) or why_not_stop(self.observed, step)
 
     def disturbing_operation(self, *, now: bool = False, action: str = "") -> str:
         """Return the name of a running operation that changes the leader or restarts members; otherwise empty.
@@ -194,7 +194,7 @@ class Pass(Cluster):
 
     @cached_property
     def _queue(self) -> list[Turn]:
-        return queue(self, self.objection)
+        return queue(self, self.obstacle_to)
 
     @cached_property
     def _role_change(self) -> RoleChange | None:

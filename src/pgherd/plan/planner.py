@@ -241,9 +241,9 @@ def plan_cluster(cluster: Cluster) -> Plan:
 
 
 def _guarded(concern: Concern, this: Pass) -> Iterator[Step | Blocked]:
-    """Plan the concern, and hold back a step that meets an objection. Like a failure, that ends the section."""
+    """Plan the concern, and hold back a step that meets an obstacle. Like a failure, that ends the section."""
     for item in concern.plan(this):
-        if isinstance(item, Step) and (reason := this.objection(item)):
+        if isinstance(item, Step) and (reason := this.obstacle_to(item)):
             yield Blocked(item.describe(), reason, alarm=True, needs_user=True)
             if not concern.independent:
                 return

@@ -2,7 +2,7 @@
 
 :mod:`pgherd.plan.volumes.last_copy` guards the cluster's data, and :mod:`pgherd.plan.previous_data` its previous data.
 
-Invariant: every step passes :func:`objection` twice: in the planner, and in the executor with claims that were just
+Invariant: every step passes :func:`obstacle_to` twice: in the planner, and in the executor with claims that were just
 read. A step is judged by what it writes, whichever concern planned it. A kind of step that this module does not know
 releases everything, so it cannot run on a cluster with data until it is listed here.
 
@@ -76,7 +76,7 @@ RELEASE_NOTHING = (
 )
 
 
-def objection(observed: Observed, step: Step) -> str:
+def obstacle_to(observed: Observed, step: Step) -> str:
     """Return why the step would endanger the last copy of the data, or previous data; empty if it may run."""
     release = released_by(observed, step)
     return why_not_release(observed, release) or _why_not_discard(observed, step, release)

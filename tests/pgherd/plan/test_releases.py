@@ -11,7 +11,7 @@ import pytest
 
 import pgherd
 from pgherd.plan.operations.steps import DeletePreviousData, ForOperation, RebuildMember, StartRestore, StartUpgrade
-from pgherd.plan.releases import RELEASE_NOTHING, objection
+from pgherd.plan.releases import RELEASE_NOTHING, obstacle_to
 from pgherd.plan.steps import Adopt, Adoption, Apply, Delete, PatchObject, Step
 from pgjobs import UPGRADE, Goal, Request
 from tests.pgherd.plan.claims import bound_claim
@@ -34,12 +34,12 @@ def test_every_kind_of_step_is_classified() -> None:
 
 
 def test_an_unknown_kind_of_step_is_refused() -> None:
-    assert "last copy" in objection(observed([LEADER], extra=[bound_claim(0)]), Step(reason=""))
+    assert "last copy" in obstacle_to(observed([LEADER], extra=[bound_claim(0)]), Step(reason=""))
 
 
 def test_the_claim_of_a_stopped_cluster_is_not_deleted() -> None:
     step = Delete(kind="PersistentVolumeClaim", name="pgdata-acid-demo-0", **WHERE)
-    assert "last copy" in objection(observed([], extra=[bound_claim(0)]), step)
+    assert "last copy" in obstacle_to(observed([], extra=[bound_claim(0)]), step)
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_the_claim_of_a_stopped_cluster_is_not_deleted() -> None:
     ids=lambda step: step.describe(),
 )
 def test_a_step_is_judged_by_what_it_writes(step: Step) -> None:
-    assert "is marked for deletion" in objection(observed([LEADER], extra=[bound_claim(0, marked=True)]), step)
+    assert "is marked for deletion" in obstacle_to(observed([LEADER], extra=[bound_claim(0, marked=True)]), step)
 
 
 def test_only_steps_delete_the_pods_and_claims_of_members() -> None:

@@ -33,14 +33,14 @@ def plan_disruption(cluster: Cluster) -> Iterator[Step]:
     ctx, name = cluster.context, replica_budget_name(cluster.context.name)
     view = cluster.observed.child(KIND, name)
     live = view if isinstance(view, PodDisruptionBudget) and APPLIED in view.metadata.annotations else None
-    objection = _overlap(cluster, name) if desired_replica_budget(ctx) else "the cluster no longer needs it"
-    if live and objection and not live.metadata.deleting:
-        yield Delete(reason=objection, kind=KIND, namespace=ctx.namespace, name=name, uid=live.metadata.uid)
+    obstacle = _overlap(cluster, name) if desired_replica_budget(ctx) else "the cluster no longer needs it"
+    if live and obstacle and not live.metadata.deleting:
+        yield Delete(reason=obstacle, kind=KIND, namespace=ctx.namespace, name=name, uid=live.metadata.uid)
     # The primary's budget may select all members only after that of the replicas is gone.
     if live is None or ctx.config.kubernetes.pdb_master_label_selector is not False:
         yield from plan_apply(cluster, desired_primary_budget(ctx))
     yield from plan_apply(cluster, desired_critical_budget(ctx))
-    if not objection and (live or not isinstance(cluster.observed.budgets, Unknown)):
+    if not obstacle and (live or not isinstance(cluster.observed.budgets, Unknown)):
         yield from _plan_replica_budget(cluster, live)
 
 

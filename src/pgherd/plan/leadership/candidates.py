@@ -38,13 +38,13 @@ class Candidate:
 
 @dataclass(frozen=True)
 class NoCandidate:
-    """No member can be promoted. ``reason`` is the summary, and ``objections`` has the details per member."""
+    """No member can be promoted. ``reason`` is the summary, and ``obstacles`` has the details per member."""
 
     reason: str
-    objections: Mapping[str, str]
+    obstacles: Mapping[str, str]
 
     def __str__(self) -> str:
-        return "; ".join([self.reason, *(f"{name}: {why}" for name, why in self.objections.items())])
+        return "; ".join([self.reason, *(f"{name}: {why}" for name, why in self.obstacles.items())])
 
 
 def choose_candidate(view: PatroniCluster, avoid: Mapping[str, str] = {}) -> Candidate | NoCandidate:
@@ -56,23 +56,23 @@ def choose_candidate(view: PatroniCluster, avoid: Mapping[str, str] = {}) -> Can
     leader = view.leader
     if leader is None:
         return NoCandidate("the cluster has no leader", {})
-    objections = {}
+    obstacles = {}
     candidates = []
     for member in view.members:
         if member is leader:
             continue
-        reason = avoid.get(member.name) or objection(member, leader, view.dynamic)
+        reason = avoid.get(member.name) or obstacle_to_lead(member, leader, view.dynamic)
         if reason:
-            objections[member.name] = reason
+            obstacles[member.name] = reason
         else:
             candidates.append(member)
     if not candidates:
-        return NoCandidate("no member can take over", objections)
+        return NoCandidate("no member can take over", obstacles)
     best = min(candidates, key=_rank)
     return Candidate(best.name, leader.name, _lag(best))
 
 
-def objection(member: Member, leader: Member, dynamic: Mapping[str, Any] | Unknown) -> str:
+def obstacle_to_lead(member: Member, leader: Member, dynamic: Mapping[str, Any] | Unknown) -> str:
     """Return why ``member`` cannot replace ``leader``; empty if it can."""
     if member.role not in (MemberRole.SYNC_STANDBY, MemberRole.QUORUM_STANDBY, MemberRole.REPLICA):
         return f"its role is {member.role.value}"
@@ -130,5 +130,5 @@ def _rank(member: Member) -> tuple[bool, bool, int, str, int]:
 
 
 def _lag(member: Member) -> int:
-    assert isinstance(member.lag, int), "an unknown lag is an objection"
+    assert isinstance(member.lag, int), "an unknown lag is an obstacle"
     return member.lag

@@ -61,8 +61,8 @@ def plan_rolling_update(
     if chosen.is_healthy and (lacking := _lacking_a_claim(cluster)) and lacking[0] in stale:
         chosen = lacking[0]
     subject = f"recreate Pod/{chosen.name} ({outdated_pods[chosen.name]})"
-    if objection := _objection(cluster, chosen, outdated_pods, statefulset["spec"]["replicas"]):
-        yield Blocked(subject, objection)
+    if obstacle := _obstacle(cluster, chosen, outdated_pods, statefulset["spec"]["replicas"]):
+        yield Blocked(subject, obstacle)
     elif not _is_repair(cluster, chosen) and (held := held_back(cluster, "rolling_update", subject)):
         yield held
         return
@@ -126,7 +126,7 @@ def _hand_over(cluster: Cluster, leader: Instance, reason: str) -> Iterator[Step
     yield step if isinstance(step, Switchover) else Blocked(subject, str(step))
 
 
-def _objection(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, str], desired: int) -> str:
+def _obstacle(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, str], desired: int) -> str:
     """Return why this pod must not be deleted now; empty if it may."""
     observed = cluster.observed
     if (fault := cluster.context.verdicts.against_new_pods) and cluster.context.failed_change is None:

@@ -14,8 +14,8 @@ from pgherd.facts.previous_copies import Rows
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.previous_data import deletions, renunciations
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
-from pgherd.plan.previous_data.decision import Cause, Deletion, Objection
-from pgherd.plan.previous_data.guard import objection_to, why_kept
+from pgherd.plan.previous_data.decision import Cause, Deletion, Obstacle
+from pgherd.plan.previous_data.guard import obstacle_to_deletion, why_kept
 from pgherd.plan.previous_data.records import ROLLBACK_PERIOD, PreviousCopy, parse_time, previous_copies
 from pgherd.plan.stranded import describe_stranded
 
@@ -29,13 +29,13 @@ def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
     copies = [kept for kept in previous_copies(observed) if not kept.is_settled]
     if copies and (stranded := describe_stranded(observed)):
         return failed(f"the previous data may be the last copy: {stranded}")
-    objections = [(kept, objection_to(observed, kept, deletion)) for kept in copies]
-    if needed := next((kept for kept, objection in objections if objection is Objection.ROLLBACK_WAITS), None):
+    obstacles = [(kept, obstacle_to_deletion(observed, kept, deletion)) for kept in copies]
+    if needed := next((kept for kept, obstacle in obstacles if obstacle is Obstacle.ROLLBACK_WAITS), None):
         return pending(why_kept(observed, needed, deletion))
-    due = [kept for kept, objection in objections if objection is None]
+    due = [kept for kept, obstacle in obstacles if obstacle is None]
     if steps := tuple(deletions(operation, due, deletion)):
         return Progress(Phase.RUNNING, f"{steps[0].member} is deleting the previous data", act=steps)
-    spared = next((why_kept(observed, kept, deletion, "upgrade") for kept, objection in objections if objection), "")
+    spared = next((why_kept(observed, kept, deletion, "upgrade") for kept, obstacle in obstacles if obstacle), "")
     if spared and not due and not operation.is_running:
         return failed(spared)
     return _without_pods(cluster, due, spared)
@@ -63,7 +63,7 @@ def due_confirmations(cluster: Cluster) -> Iterator[tuple[str, str]]:
     """Yield the name and the reason of the ``Confirm`` that the operator must create now, if any."""
     observed, expiry = cluster.observed, Deletion(Cause.EXPIRY, cluster.now)
     reported, operations = [one for one in previous_copies(observed) if one.reporter], observed.operations
-    if not reported or any(objection_to(observed, one, expiry) for one in reported):
+    if not reported or any(obstacle_to_deletion(observed, one, expiry) for one in reported):
         return
     if operations is None or observed.leader is None:
         return

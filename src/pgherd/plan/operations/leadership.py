@@ -41,12 +41,12 @@ def switch_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
     handover = hand_over(cluster.observed, patroni, operation.reason, others)
     if isinstance(handover, NoCandidate):
         best = hand_over(cluster.observed, patroni, operation.reason)
-        if isinstance(best, NoCandidate) or to not in handover.objections:
+        if isinstance(best, NoCandidate) or to not in handover.obstacles:
             return pending(str(handover))
         if _is_kept_asynchronous(cluster, to, best):
             problem = f"{to} is in the primary's zone, so spec.spreadMembers keeps it asynchronous"
             return failed(f"{problem}. To fix: switch over to {best.candidate} first")
-        return pending(f"{to} cannot take over yet: {handover.objections[to]}; {best.candidate} could")
+        return pending(f"{to} cannot take over yet: {handover.obstacles[to]}; {best.candidate} could")
     before = {"leader": handover.leader, "candidate": handover.candidate}
     message = f"switching over from {handover.leader} to {handover.candidate}"
     return running(message, OperationStep(name=HAND_OVER, before=before), handover)

@@ -63,7 +63,7 @@ PLANNERS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
 }
 """The planning function for each action of :data:`pgherd.fields.operation_kinds.KINDS`."""
 
-Objection = Callable[[Step], str]
+FindObstacle = Callable[[Step], str]
 """Returns why a step must not run, or an empty string. The operation then waits with that message."""
 
 
@@ -88,11 +88,11 @@ class Turn:
         return self.progress.phase is Phase.RUNNING and not self.operation.runs_beside_queue
 
 
-def queue(cluster: Cluster, objection: Objection) -> list[Turn]:
+def queue(cluster: Cluster, find_obstacle: FindObstacle) -> list[Turn]:
     """Decide what each unfinished operation does in this pass."""
     turns: list[Turn] = []
     for operation in _unfinished(cluster):
-        progress = _next(cluster, operation, objection)
+        progress = _next(cluster, operation, find_obstacle)
         needs_turn = not (operation.is_running or operation.runs_beside_queue or progress.phase is Phase.FAILED)
         ahead = (turn for turn in turns if turn.holds_queue and not _goes_first(cluster, operation, turn))
         if needs_turn and (holder := next(ahead, None)):
@@ -160,13 +160,13 @@ def _began_later(one: PostgresOperation, other: PostgresOperation) -> bool:
     return (one.status.start_time or "", _created(one)) > (other.status.start_time or "", _created(other))
 
 
-def _next(cluster: Cluster, operation: PostgresOperation, objection: Objection) -> Progress:
+def _next(cluster: Cluster, operation: PostgresOperation, find_obstacle: FindObstacle) -> Progress:
     spec, planner = operation.spec, PLANNERS.get(operation.spec.action)
     if planner is None:
         return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(PLANNERS)}")
     obstacle = None if operation.is_running else _not_startable(cluster, operation)
     progress = obstacle or _naming_hibernation(cluster, planner(cluster, operation))
-    if reason := next(filter(None, map(objection, progress.act)), ""):
+    if reason := next(filter(None, map(find_obstacle, progress.act)), ""):
         progress = running(reason) if operation.is_running else pending(reason)
     progress = apply_stage(cluster, operation, progress)
     if ignored := sorted(spec.arguments.keys() - operation.kind.arguments.keys()):

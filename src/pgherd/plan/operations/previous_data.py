@@ -13,7 +13,7 @@ from pgherd.plan.operations.pod_job import step_in
 from pgherd.plan.operations.steps import DeletePreviousData, ForOperation
 from pgherd.plan.plan import Blocked
 from pgherd.plan.previous_data.decision import Cause, Deletion
-from pgherd.plan.previous_data.guard import describe, in_the_way, objection_to, why_kept
+from pgherd.plan.previous_data.guard import describe, in_the_way, obstacle_to_deletion, why_kept
 from pgherd.plan.previous_data.marks import give_up, plan_records
 from pgherd.plan.previous_data.records import PreviousCopy
 from pgherd.plan.steps import PatchObject, Step
@@ -49,13 +49,13 @@ def kept_already(cluster: Cluster, command: str, *, unique_only: bool = False) -
     ``unique_only`` ignores the data that an upgrade may delete.
     """
     if unique_only:
-        return _first_objection(cluster, Cause.UPGRADE, command)
+        return _first_obstacle(cluster, Cause.UPGRADE, command)
     return next((describe(cluster.observed, kept, command) for kept in in_the_way(cluster.observed)), "")
 
 
 def why_not_move(cluster: Cluster) -> str:
     """Return why a move must not begin; otherwise empty. Held back halfway, it would block the cure."""
-    return _first_objection(cluster, Cause.MOVE, "upgrade")
+    return _first_obstacle(cluster, Cause.MOVE, "upgrade")
 
 
 def awaited_keeper(cluster: Cluster) -> str:
@@ -70,7 +70,9 @@ def awaited_keeper(cluster: Cluster) -> str:
 def delete_previous_data(cluster: Cluster, operation: PostgresOperation) -> Iterator[Step]:
     """Make room for an upgrade."""
     deletion = Deletion(Cause.UPGRADE)
-    due = [kept for kept in in_the_way(cluster.observed) if objection_to(cluster.observed, kept, deletion) is None]
+    due = [
+        kept for kept in in_the_way(cluster.observed) if obstacle_to_deletion(cluster.observed, kept, deletion) is None
+    ]
     yield from deletions(operation, due, deletion)
     yield from renunciations(cluster, due)
 
@@ -96,7 +98,7 @@ def renunciations(cluster: Cluster, due: Sequence[PreviousCopy]) -> Iterator[Pat
         yield from give_up(cluster, member, {kept.copy.identifier for kept in away if kept.member == member})
 
 
-def _first_objection(cluster: Cluster, cause: Cause, command: str) -> str:
+def _first_obstacle(cluster: Cluster, cause: Cause, command: str) -> str:
     reasons = (why_kept(cluster.observed, kept, Deletion(cause), command) for kept in in_the_way(cluster.observed))
     return next(filter(None, reasons), "")
 

@@ -54,7 +54,7 @@ class Deletion:
     identifiers: frozenset[str] = frozenset()
 
 
-class Objection(Enum):
+class Obstacle(Enum):
     """The reason why a copy stays."""
 
     NOT_NAMED = auto()
@@ -64,29 +64,29 @@ class Objection(Enum):
     ROLLBACK_WAITS = auto()
 
 
-def decide(copy: CopyRecord, deletion: Deletion, unfinished: Sequence[PostgresOperation]) -> Objection | None:
+def decide(copy: CopyRecord, deletion: Deletion, unfinished: Sequence[PostgresOperation]) -> Obstacle | None:
     """Return why the copy must stay; None if it may be deleted."""
     if copy.rows is Rows.GIVEN_UP:
         return None
-    objection = _unless_meant(copy, deletion) if deletion.cause is Cause.CONFIRMATION else _unless_spare(copy, deletion)
-    return objection or (Objection.ROLLBACK_WAITS if any(rollbacks_ahead(deletion, unfinished)) else None)
+    obstacle = _unless_meant(copy, deletion) if deletion.cause is Cause.CONFIRMATION else _unless_spare(copy, deletion)
+    return obstacle or (Obstacle.ROLLBACK_WAITS if any(rollbacks_ahead(deletion, unfinished)) else None)
 
 
-def _unless_meant(copy: CopyRecord, deletion: Deletion) -> Objection | None:
+def _unless_meant(copy: CopyRecord, deletion: Deletion) -> Obstacle | None:
     if deletion.identifiers and copy.identifier and copy.identifier not in deletion.identifiers:
-        return Objection.NOT_NAMED
+        return Obstacle.NOT_NAMED
     is_older = copy.since is not None and deletion.at is not None and copy.since <= deletion.at
-    return None if is_older else Objection.NEWER
+    return None if is_older else Obstacle.NEWER
 
 
-def _unless_spare(copy: CopyRecord, deletion: Deletion) -> Objection | None:
+def _unless_spare(copy: CopyRecord, deletion: Deletion) -> Obstacle | None:
     if deletion.cause is Cause.REBUILD and copy.rows is Rows.UNKNOWN and copy.of_replica:
         return None
     if copy.rows is not Rows.CARRIED:
-        return Objection.UNIQUE_ROWS
+        return Obstacle.UNIQUE_ROWS
     has_expired = copy.expires is not None and deletion.at is not None and copy.expires < deletion.at
     is_early = deletion.cause is Cause.MOVE or (deletion.cause is Cause.EXPIRY and not has_expired)
-    return Objection.ROLLBACK_PERIOD if is_early else None
+    return Obstacle.ROLLBACK_PERIOD if is_early else None
 
 
 def rollbacks_ahead(deletion: Deletion, unfinished: Sequence[PostgresOperation]) -> Iterator[PostgresOperation]:

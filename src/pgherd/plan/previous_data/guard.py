@@ -1,4 +1,4 @@
-"""Applies :mod:`.decision` to a cluster, and words each objection with a cure that works in that state."""
+"""Applies :mod:`.decision` to a cluster, and words each obstacle with a cure that works in that state."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.previous_copies import Rows
 from pgherd.facts.volume_kinds import KINDS
-from pgherd.plan.previous_data.decision import Deletion, Objection, decide, rollbacks_ahead
+from pgherd.plan.previous_data.decision import Deletion, Obstacle, decide, rollbacks_ahead
 from pgherd.plan.previous_data.records import PreviousCopy, previous_copies, switches
 
 
@@ -19,24 +19,24 @@ def why_not_delete(observed: Observed, members: Container[str], deletion: Deleti
     return next(filter(None, (why_kept(observed, kept, deletion, command) for kept in copies)), "")
 
 
-def objection_to(observed: Observed, kept: PreviousCopy, deletion: Deletion) -> Objection | None:
+def obstacle_to_deletion(observed: Observed, kept: PreviousCopy, deletion: Deletion) -> Obstacle | None:
     return decide(kept.copy, deletion, _unfinished(observed))
 
 
 def why_kept(observed: Observed, kept: PreviousCopy, deletion: Deletion, command: str = "") -> str:
     """Return why this copy must stay, and the cure; empty if it may be deleted. See :func:`describe`."""
-    match objection_to(observed, kept, deletion):
+    match obstacle_to_deletion(observed, kept, deletion):
         case None:
             return ""
-        case Objection.NOT_NAMED | Objection.NEWER:
+        case Obstacle.NOT_NAMED | Obstacle.NEWER:
             problem = f"{kept.member} keeps previous data that the request did not mean"
             return f"{problem}. To fix: check the cluster, and repeat {_command(observed, kept, command)} --confirm"
-        case Objection.ROLLBACK_WAITS:
+        case Obstacle.ROLLBACK_WAITS:
             rollback = next(rollbacks_ahead(deletion, _unfinished(observed)))
             name = rollback.metadata.name
             fix = _cure(observed, kept, command) if rollback.is_running else f"kubectl delete postgresoperation {name}"
             return f"{name} may need the previous data in {kept.member}. To fix: {fix}"
-        case Objection.UNIQUE_ROWS | Objection.ROLLBACK_PERIOD:
+        case Obstacle.UNIQUE_ROWS | Obstacle.ROLLBACK_PERIOD:
             return describe(observed, kept, command)
 
 

@@ -26,7 +26,7 @@ from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.leadership.candidates import objection
+from pgherd.plan.leadership.candidates import obstacle_to_lead
 from pgherd.plan.leadership.handover import hand_over, unfit
 from pgherd.plan.steps import PatchObject, Step, Switchover, Wait
 from pgherd.plan.volumes.last_copy import volumes_at_risk
@@ -118,7 +118,7 @@ def awaits_member_0(observed: Observed, config: OperatorConfiguration) -> tuple[
         return ()
     is_eligible = not member.tags.get("nosync") and str(member.tags.get("sync_priority")) != "0"
     as_it_is, if_synchronous = (
-        objection(replace(member, role=role), leader.member, patroni.dynamic)
+        obstacle_to_lead(replace(member, role=role), leader.member, patroni.dynamic)
         for role in (MemberRole.REPLICA, MemberRole.SYNC_STANDBY)
     )
     return (leader.name, first) if is_eligible and as_it_is and not if_synchronous else ()

@@ -45,13 +45,13 @@ def _load_and_check(load: Original, ha: Any) -> None:
     api = Api.of(ha.patroni.config)
     if api and ha.cluster.is_unlocked() and not ha.state_handler.is_running():
         is_empty = ha.cluster.initialize is None
-        if reason := _objection(ha.patroni, api, is_empty=is_empty):
+        if reason := _obstacle(ha.patroni, api, is_empty=is_empty):
             message = f"etcd has no {'cluster' if is_empty else 'leader'} below {ha.dcs.client_path('')}, {reason}"
             logger.error("%s", message)
             raise Mismatch(message)
 
 
-def _objection(patroni: Any, api: Api, *, is_empty: bool) -> str:
+def _obstacle(patroni: Any, api: Api, *, is_empty: bool) -> str:
     """Return why this member must wait, or "". A cluster that finds its keys starts without the API server."""
     try:
         lock = _copied_lock(patroni, api)

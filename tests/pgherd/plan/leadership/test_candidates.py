@@ -1,4 +1,4 @@
-"""Switchover candidates, and the objections to other members."""
+"""Switchover candidates, and the obstacles to other members."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def chosen(*others: Member, dynamic: Mapping[str, Any] | Unknown = DYNAMIC, avoi
 def test_ineligible_members(change: dict[str, Any], why: str) -> None:
     found = choose_candidate(PatroniCluster(members=(LEADER, replace(REPLICA, **change)), dynamic=DYNAMIC))
     assert isinstance(found, NoCandidate)
-    assert found.objections["db-1"].startswith(why)
+    assert found.obstacles["db-1"].startswith(why)
     # Without that fault the member is chosen. Next to a good candidate, the fault does not matter.
     assert chosen(REPLICA) == "db-1"
     assert chosen(replace(REPLICA, **change), replace(REPLICA, name="db-5")) == "db-5"

@@ -78,13 +78,13 @@ def pending(cluster: Cluster) -> Iterator[None]:
 
 def test_previous_data_survives_a_scale_down_and_a_move_while_its_pod_is_pending(place: Platform) -> None:
     cluster = restored(place)
-    uid, objection = claim(cluster)["uid"], f"{KEEPER} keeps previous data"
+    uid, obstacle = claim(cluster)["uid"], f"{KEEPER} keeps previous data"
     with pending(cluster):
         cluster.change(numberOfInstances=1)
-        eventually(lambda: objection in str(cluster.resource["status"]), "the scale-down is held back")
+        eventually(lambda: obstacle in str(cluster.resource["status"]), "the scale-down is held back")
         cluster.change(numberOfInstances=2, volume={"size": "1Gi"})
         moved = ask(cluster, "Move", "move")
-        assert (moved["phase"], objection in moved["message"]) == ("Failed", True), moved
+        assert (moved["phase"], obstacle in moved["message"]) == ("Failed", True), moved
         cluster.change(volume={"size": "2Gi"})
         begin(cluster, "Revert", "back")
         back = f"{place.api.root('pgherd.io/v1alpha1')}/postgresoperations/{cluster.name}-back"
