@@ -61,10 +61,10 @@ Run = Callable[[Session], Awaitable[tuple[int, str, str]]]
 
 @dataclass(frozen=True)
 class Findings:
-    """Problems by parameter name. A value with one of the ``remarks`` applies nevertheless."""
+    """Problems by parameter name. A value with one of the ``warnings`` applies nevertheless."""
 
     refused: Parameters
-    remarks: Parameters
+    warnings: Parameters
 
 
 async def read_definitions(run: Run) -> dict[str, Definition]:
@@ -80,17 +80,17 @@ async def read_definitions(run: Run) -> dict[str, Definition]:
 
 def judge_values(definitions: dict[str, Definition], changes: Parameters) -> Findings:
     """Return what the definitions alone say about the new values."""
-    refused, remarks = {}, {}
+    refused, warnings = {}, {}
     for name, value in changes.items():
         definition = definitions.get(name.lower())
         if definition is None:
             if "." not in name:
-                remarks[name] = "is ignored: this version of PostgreSQL has no such parameter"
+                warnings[name] = "is ignored: this version of PostgreSQL has no such parameter"
         elif name.lower() in _LOGIN_DELAYS and (definition.number(value) or 0) >= LOGIN_TIMEOUT:
             refused[name] = f"delays each login, and Patroni gives up after {LOGIN_TIMEOUT} seconds"
         elif adjustment := definition.adjustment(value):
-            remarks[name] = adjustment
-    return Findings(refused, remarks)
+            warnings[name] = adjustment
+    return Findings(refused, warnings)
 
 
 def session_defaults(definitions: dict[str, Definition], changes: Parameters) -> Parameters:
@@ -107,17 +107,17 @@ async def try_sessions(run: Run, defaults: Parameters, *, on_primary: bool) -> F
     """Try the :func:`session_defaults` on one member. Raises NotTried.
 
     A startup option must name an existing object, such as a text search configuration. A default need not, and the
-    object may exist in the application's database. So that error is only a remark.
+    object may exist in the application's database. So that error is only a warning.
     """
     failure = partial(_failure, run, COMMIT if on_primary else READ)
     work = "committing" if on_primary else "reading on a replica"
-    refused, remarks = {}, {}
+    refused, warnings = {}, {}
     for name, complaint in (await failing_changes(failure, {}, defaults)).items():
         if _UNKNOWN_VALUE.search(complaint):
-            remarks[name] = f"cannot be used in the database postgres: {complaint}"
+            warnings[name] = f"cannot be used in the database postgres: {complaint}"
         else:
             refused[name] = f"keeps clients from {work}: {complaint}{_unit_hint(name, defaults[name])}"
-    return Findings(refused, remarks)
+    return Findings(refused, warnings)
 
 
 def _unit_hint(name: str, value: str) -> str:

@@ -52,7 +52,7 @@ class Definition(NamedTuple):
     def adjustment(self, value: str) -> str:
         """Describe what the server gets instead of this value; empty if it gets the value.
 
-        Rounding by less than a percent, as of ``1.3GB`` to whole pages, is not worth a remark.
+        Rounding by less than a percent, as of ``1.3GB`` to whole pages, is not worth a warning.
         """
         number, limited = self.number(value), self.within_range(value)
         if limited != value:

@@ -28,7 +28,7 @@ async def test_only_the_timeout_without_a_unit_is_refused(pair: Pair, name: str)
     found = await try_sessions(psql_on(pair.primary), DELIBERATE | {name: "1"}, on_primary=True)
     assert "means milliseconds, so write 1s" in found.refused[name]
     assert list(found.refused) == [name]
-    assert found.remarks == {}
+    assert found.warnings == {}
 
 
 async def test_a_serializable_default_fails_only_on_a_replica(pair: Pair) -> None:
@@ -42,7 +42,7 @@ async def test_a_serializable_default_fails_only_on_a_replica(pair: Pair) -> Non
 async def test_a_missing_object_is_named_and_applies(pair: Pair, name: str) -> None:
     found = await try_sessions(psql_on(pair.primary), {name: "absent"}, on_primary=True)
     assert found.refused == {}
-    assert "absent" in found.remarks[name]
+    assert "absent" in found.warnings[name]
 
 
 async def test_a_session_that_always_fails_blames_no_value(pair: Pair) -> None:
@@ -61,12 +61,12 @@ async def test_a_session_that_always_fails_blames_no_value(pair: Pair) -> None:
         ("min_parallel_table_scan_size", "13kB", "16kB"),
     ],
 )
-async def test_a_remark_names_the_value_that_the_server_gets(pair: Pair, name: str, value: str, running: str) -> None:
+async def test_a_warning_names_the_value_that_the_server_gets(pair: Pair, name: str, value: str, running: str) -> None:
     run = psql_on(pair.primary)
-    remark = judge_values(await read_definitions(run), {name: value}).remarks[name]
+    warning = judge_values(await read_definitions(run), {name: value}).warnings[name]
     written = transform_postgresql_parameter_value(pair.primary.major * 10000, name, value, CaseInsensitiveSet([name]))
     assert await run(Session({name: str(written)}, [f"SHOW {name}"])) == (0, f"{running}\n", "")
-    assert running in remark.split()
+    assert running in warning.split()
 
 
 async def test_values_that_no_session_tries(pair: Pair) -> None:
@@ -74,5 +74,5 @@ async def test_values_that_no_session_tries(pair: Pair) -> None:
     sound = {"shared_buffers": "1.3GB", "log_file_mode": "0640", "app.key": "1", "session_preload_libraries": "a"}
     changes = sound | {"post_auth_delay": "1min", "checkpoint_segments": "3"}
     found = judge_values(definitions, changes)
-    assert (list(found.refused), list(found.remarks)) == (["post_auth_delay"], ["checkpoint_segments"])
+    assert (list(found.refused), list(found.warnings)) == (["post_auth_delay"], ["checkpoint_segments"])
     assert session_defaults(definitions, changes) == {}

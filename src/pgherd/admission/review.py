@@ -96,7 +96,7 @@ def _change(new: Mapping[str, Any], old: Mapping[str, Any], config: OperatorConf
     faults = [fault for fault in found.faults if fault not in previous.faults]
     if faults:
         return Verdict(str(ManifestError(subject, faults)), 422, "Invalid")
-    return Verdict(warnings=[str(fault) for fault in (*found.faults, *found.skipped, *found.remarks, *found.notes)])
+    return Verdict(warnings=[str(fault) for fault in (*found.faults, *found.skipped, *found.warnings, *found.notes)])
 
 
 def _check(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: bool) -> Findings:

@@ -65,7 +65,7 @@ async def apply_file(session: Session, file: str, options: ApplyOptions, invocat
         if findings.faults or findings.skipped:
             stored = await _stored(session, one.content, invocation)
             findings = findings if stored is None else _new(one.document, stored, config)
-        for fault in findings.remarks:
+        for fault in findings.warnings:
             note(f"{one.place(fault)}: warning: {fault}", style="yellow")
         for fault in (*findings.faults, *findings.skipped):
             note(f"{one.place(fault)}: {fault}", style="red")
@@ -131,7 +131,7 @@ def _new(document: Document, stored: Mapping[str, Any], config: OperatorConfigur
     previous = (*before.faults, *before.skipped)
     known = tuple(fault for fault in (*found.faults, *found.skipped) if fault in previous)
     new, skipped = (tuple(fault for fault in one if fault not in previous) for one in (found.faults, found.skipped))
-    return Findings(new, (*known, *found.remarks), found.notes, skipped)
+    return Findings(new, (*known, *found.warnings), found.notes, skipped)
 
 
 def _complete(session: Session, obj: Mapping[str, Any], invocation: Invocation) -> dict[str, Any]:

@@ -31,17 +31,17 @@ def show(settings: Settings, form: Format, *, only_decided: bool) -> None:
     config = settings.config
     origins = {path: config.origins.get(path, Origin.BUILT_IN) for path in all_options()}
     paths = [path for path, origin in origins.items() if not only_decided or origin in DECIDED]
-    remarks = [*map(str, notices(config, settings.content)), *settings.remarks]
+    warnings = [*map(str, notices(config, settings.content)), *settings.warnings]
     if form.for_programs:
         options = {path: {"value": displayed(config, path), "origin": origins[path].value} for path in paths}
-        output.data({"source": settings.source, "options": options, "remarks": remarks}, form)
+        output.data({"source": settings.source, "options": options, "remarks": warnings}, form)
         return
     output.table(
         ["OPTION", "VALUE", "ORIGIN"], [[path, _text(displayed(config, path)), origins[path].value] for path in paths]
     )
     output.note(f"settings: {settings.source}")
-    for remark in remarks:
-        output.note(f"warning: {remark}", style="yellow")
+    for warning in warnings:
+        output.note(f"warning: {warning}", style="yellow")
 
 
 def _text(value: Any) -> str | None:

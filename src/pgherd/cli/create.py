@@ -84,8 +84,8 @@ def show(name: str, namespace: str, choices: Choices, config: OperatorConfigurat
     if faults := [*found.faults, *found.skipped, *_unusable_names(manifest["spec"])]:
         raise ManifestError(f"postgresql {name}", faults)
     output.data(manifest, output.Format.YAML)
-    for remark in found.remarks:
-        output.note(f"warning: {remark}", style="yellow")
+    for warning in found.warnings:
+        output.note(f"warning: {warning}", style="yellow")
     if not manifest["spec"].get("backup", {}).get("destination"):
         output.note("Without --bucket, there are backups only if the operator has a bucket.", style="yellow")
     return manifest

@@ -104,7 +104,7 @@ def _manifests(files: Sequence[str], name: str) -> list[dict[str, Any]]:
         if found.faults:
             faults += [f"\n  {one.place(fault)}: {fault}" for fault in found.faults]
             # A misspelt field is only a warning, but it explains why another one is missing.
-            faults += [f"\n  {one.place(fault)}: warning: {fault}" for fault in found.remarks]
+            faults += [f"\n  {one.place(fault)}: warning: {fault}" for fault in found.warnings]
     if faults:
         raise PgherdError(f"cannot preview an invalid manifest:{''.join(faults)}")
     return [one.content for one in chosen]

@@ -87,7 +87,7 @@ async def _live(
     outside = Outside(session, old)
     consequences = await _consequences(manifests, old, new, _reader(session, NamedOrPublished(outside, anywhere=True)))
     withheld = "the operator publishes no secrets, so options with credentials may differ only in this comparison"
-    return consequences, [*outside.unknown, *([*old.remarks, withheld] if old.is_published else ())]
+    return consequences, [*outside.unknown, *([*old.warnings, withheld] if old.is_published else ())]
 
 
 async def _steps(session: Session, change: ConfigurationChange, new: Settings) -> list[dict[str, str]]:

@@ -43,7 +43,7 @@ def render(files: Sequence[str], config: str, form: str) -> None:
 
 def _is_sound(resource: ObjectInFile, config: OperatorConfiguration) -> bool:
     result = findings(resource.document, config)
-    for fault in (*result.skipped, *result.remarks):
+    for fault in (*result.skipped, *result.warnings):
         _tell(f"{resource.place(fault)}: warning: {fault}")
     for fault in result.notes:
         _tell(f"{resource.place(fault)}: note: {fault}")

@@ -24,8 +24,8 @@ def is_at_rest(facts: Mapping[str, Any]) -> bool:
     """True if the overview shows a primary cluster that serves with all members, and has nothing to do."""
     states = {condition.get("type"): condition.get("status") for condition in facts["conditions"]}
     cluster = facts["cluster"]
-    has_remarks = bool(cluster["now"] or cluster["data"])
-    return cluster["status"] == "Running" and AT_REST.items() <= states.items() and not has_remarks
+    has_notes = bool(cluster["now"] or cluster["data"])
+    return cluster["status"] == "Running" and AT_REST.items() <= states.items() and not has_notes
 
 
 def shortened(facts: Mapping[str, Any]) -> dict[str, Any]:

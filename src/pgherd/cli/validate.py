@@ -120,7 +120,7 @@ def examine(paths: Sequence[str], config: str = "") -> Report:
     for obj in ours:
         result = findings(obj.document, settings.config)
         results += [_finding(obj, Severity.ERROR, fault) for fault in (*result.faults, *result.skipped)]
-        results += [_finding(obj, Severity.WARNING, fault) for fault in result.remarks]
+        results += [_finding(obj, Severity.WARNING, fault) for fault in result.warnings]
         results += [_finding(obj, Severity.NOTE, fault) for fault in result.notes]
     return Report(tuple(results), len(ours), len(manifests) - len(ours), settings.source)
 

@@ -23,14 +23,14 @@ if TYPE_CHECKING:
 class Start:
     """Startup settings.
 
-    ``overrides`` maps option paths to values and may contain credentials. ``remarks`` lists overrides whose values
+    ``overrides`` maps option paths to values and may contain credentials. ``warnings`` lists overrides whose values
     cannot be read. ``config_map`` or ``configuration_object`` is the ``NAMESPACE/NAME`` of the configuration.
     ``refusal`` says why the pod could not be read.
     """
 
     pod: str = ""
     overrides: Mapping[str, Any] = field(default_factory=dict, repr=False)
-    remarks: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
     config_map: str = ""
     configuration_object: str = ""
     refusal: str = ""

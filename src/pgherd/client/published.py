@@ -44,11 +44,11 @@ class Publication:
 
 @dataclass(frozen=True)
 class Revealed:
-    """Published settings with their withheld values. ``remarks`` describes each value that is still unknown."""
+    """Published settings with their withheld values. ``warnings`` describes each value that is still unknown."""
 
     config: OperatorConfiguration
     objects: PublishedObjects | None = field(repr=False)
-    remarks: tuple[str, ...]
+    warnings: tuple[str, ...]
 
 
 async def find_publication(session: Session, controller_id: str, name: str) -> Publication | None:
@@ -89,7 +89,7 @@ async def _of(session: Session, cluster: PostgresqlResource, *, is_own: bool) ->
 
 async def reveal(session: Session, publication: Publication) -> Revealed | None:
     """Take the withheld values from the cluster's pods. None if the options are not valid."""
-    settings, remarks = publication.settings, []
+    settings, warnings = publication.settings, []
     objects = settings.objects
     values = {"options": settings.options, "variables": objects.pod_environment if objects else None}
     why = f"and the pods of {publication.cluster.metadata.name} do not have the current value"
@@ -107,12 +107,12 @@ async def reveal(session: Session, publication: Publication) -> Revealed | None:
     ]
     if hidden:
         fix = "ask an administrator to run this command"
-        remarks.append(f"{', '.join(hidden)}: the operator publishes no secrets, {why}. To fix: {fix}")
+        warnings.append(f"{', '.join(hidden)}: the operator publishes no secrets, {why}. To fix: {fix}")
     if newer := [path for path in options if path not in all_options()]:
-        remarks.append(f"the operator has options that this program lacks: {', '.join(newer)}. To fix: update pgherd")
+        warnings.append(f"the operator has options that this program lacks: {', '.join(newer)}. To fix: update pgherd")
     config = _configuration(options, settings)
     objects = objects and msgspec.structs.replace(objects, pod_environment=variables)
-    return None if config is None else Revealed(config, objects, tuple(remarks))
+    return None if config is None else Revealed(config, objects, tuple(warnings))
 
 
 def _configuration(options: Mapping[str, Any], settings: PublishedSettings) -> OperatorConfiguration | None:

@@ -45,13 +45,13 @@ class UnclearSettings(PgherdError):
 class Settings:
     """A configuration and its ``source``. ``obj`` is the object as written, if it was read.
 
-    ``remarks`` lists values that cannot be read. ``revealed`` is set if ``config`` comes from the ``publication``.
+    ``warnings`` lists values that cannot be read. ``revealed`` is set if ``config`` comes from the ``publication``.
     """
 
     config: OperatorConfiguration
     source: str
     obj: Mapping[str, Any] | None = None
-    remarks: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
     publication: Publication | None = field(default=None, repr=False)
     revealed: Revealed | None = field(default=None, repr=False)
     start_refusal: str = ""
@@ -178,11 +178,11 @@ async def of_cluster(session: Session, place: str = "", controller_id: str = "",
 
 
 async def published_objects(session: Session, settings: Settings) -> tuple[PublishedObjects | None, tuple[str, ...]]:
-    """The published content of the objects that the configuration names, and remarks about its withheld values."""
+    """The published content of the objects that the configuration names, and warnings about its withheld values."""
     from pgherd.client.published import reveal
 
     revealed = settings.revealed or (settings.publication and await reveal(session, settings.publication))
-    return (revealed.objects, revealed.remarks) if revealed else (None, ())
+    return (revealed.objects, revealed.warnings) if revealed else (None, ())
 
 
 async def _published(session: Session, publication: Publication | None, is_rejected: bool) -> Settings | None:
@@ -193,7 +193,7 @@ async def _published(session: Session, publication: Publication | None, is_rejec
         return None
     source = f"{publication.settings.source or 'built-in defaults'}, as published in {publication.ref}"
     rejected = ("the stored configuration has errors, so the operator keeps its previous settings",) * is_rejected
-    return Settings(revealed.config, source, None, (*rejected, *revealed.remarks), publication, revealed)
+    return Settings(revealed.config, source, None, (*rejected, *revealed.warnings), publication, revealed)
 
 
 def _unknown(session: Session, refusal: Forbidden, of_publication: Forbidden | None) -> UnknownSettings:
@@ -289,7 +289,7 @@ async def _as_started(session: Session, settings: Settings, controller_id: str) 
     start = await start_of_operator(session, settings.namespace or session.namespace, controller_id)
     source = f"{settings.source}, overridden by Pod/{start.pod}" if start.overrides else settings.source
     config = overridden(settings.config, start.overrides)
-    return replace(settings, config=config, source=source, remarks=start.remarks, start_refusal=start.refusal)
+    return replace(settings, config=config, source=source, warnings=start.warnings, start_refusal=start.refusal)
 
 
 def _name(obj: Mapping[str, Any]) -> str:

@@ -74,7 +74,7 @@ class LiveConfiguration:
         self._store = Store(self._ref.resource, "") if self._ref is not None else None
         self._seen: tuple[str, Mapping[str, Any]] | None = None
         self._pending_events: list[tuple[str, str, str]] = []
-        self._remarked: set[str] = set()
+        self._logged: set[str] = set()
         self._news = asyncio.Event()
 
     def __call__(self) -> OperatorConfiguration:
@@ -149,13 +149,13 @@ class LiveConfiguration:
         changed = differing(self.current, config)
         self.current = config
         self.since = datetime.now(UTC)
-        remarks = [str(remark) for remark in notices(config, content)]
-        remarks += [f"{path}: takes effect at the next start of the operator; restart it" for path in later]
-        self.verdict = ConfigurationVerdict(True, Reason.WARNINGS if remarks else Reason.VALID, "; ".join(remarks))
-        for remark in remarks:
-            if remark not in self._remarked:
-                logger.warning("%s: %s", self._ref, remark)
-        self._remarked.update(remarks)
+        warnings = [str(warning) for warning in notices(config, content)]
+        warnings += [f"{path}: takes effect at the next start of the operator; restart it" for path in later]
+        self.verdict = ConfigurationVerdict(True, Reason.WARNINGS if warnings else Reason.VALID, "; ".join(warnings))
+        for warning in warnings:
+            if warning not in self._logged:
+                logger.warning("%s: %s", self._ref, warning)
+        self._logged.update(warnings)
         if changed:
             message = f"options that changed: {', '.join(changed)}"
             logger.info("%s: %s; reconciling all clusters", self._ref, message)

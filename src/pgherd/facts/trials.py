@@ -41,7 +41,7 @@ class TrialResults:
     """Role of the replicas, the pooler or the operator → the addresses from which the server sees it connect."""
     sessions: Mapping[str, str] = field(default_factory=dict)
     """Name → how clients would fail with the new value."""
-    remarks: Mapping[str, str] = field(default_factory=dict)
+    warnings: Mapping[str, str] = field(default_factory=dict)
     """Name → how PostgreSQL or Patroni would change or ignore the new value."""
     untried: Mapping[str, Obstacle] = field(default_factory=dict)
     """Path of a parameter, or of the rules → why its change could not be tried."""

@@ -83,7 +83,7 @@ class Forecast:
 
     @property
     def notes(self) -> tuple[str, ...]:
-        """Remarks on the steps, without duplicates."""
+        """Notes on the steps, without duplicates."""
         resizes = (item.step for item in self.steps if isinstance(item.step, ResizePod))
         return tuple(dict.fromkeys(note for step in resizes for note in step.notes))
 

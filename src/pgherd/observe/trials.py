@@ -230,8 +230,8 @@ class _Attempt:
 
     def _note(self, found: Findings) -> None:
         """Keep the first finding about each parameter."""
-        sessions, remarks = {**found.refused, **self.results.sessions}, {**found.remarks, **self.results.remarks}
-        self.results = replace(self.results, sessions=sessions, remarks=remarks)
+        sessions, warnings = {**found.refused, **self.results.sessions}, {**found.warnings, **self.results.warnings}
+        self.results = replace(self.results, sessions=sessions, warnings=warnings)
 
     async def _log_in(self, member: Instance, session: Session) -> tuple[int, str, str]:
         done = await self._execute(member, session.command(self.ctx.config.users.super_username))

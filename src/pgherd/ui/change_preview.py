@@ -21,8 +21,8 @@ OWN = ("name", "namespace", "labels", "annotations")
 
 
 @dataclass(frozen=True)
-class Remark:
-    """A finding. ``line`` starts at 1. ``stops`` is True for an error, False for a warning."""
+class Message:
+    """An error or warning in the editor. ``line`` starts at 1. ``stops`` is True for an error, False for a warning."""
 
     line: int
     text: str
@@ -37,12 +37,12 @@ class Draft:
 
     text: str
     manifest: Mapping[str, Any] | None = field(default=None, repr=False)
-    remarks: tuple[Remark, ...] = ()
+    messages: tuple[Message, ...] = ()
     begun: str = ""
 
     @property
     def usable(self) -> bool:
-        return self.manifest is not None and not any(remark.stops for remark in self.remarks)
+        return self.manifest is not None and not any(message.stops for message in self.messages)
 
 
 def editable(resource: Object) -> str:
@@ -59,25 +59,28 @@ def read(text: str, namespace: str, name: str) -> Draft:
     try:
         manifests = documents(text, "the manifest")
     except ManifestError as error:
-        return Draft(text, None, tuple(Remark(_line(fault.path), str(fault), stops=True) for fault in error.faults))
+        return Draft(text, None, tuple(Message(_line(fault.path), str(fault), stops=True) for fault in error.faults))
     if len(manifests) != 1 or not isinstance(manifests[0].content, Mapping):
-        return Draft(text, None, (Remark(1, "write one manifest of the kind postgresql", stops=True),))
+        return Draft(text, None, (Message(1, "write one manifest of the kind postgresql", stops=True),))
     document = manifests[0]
     result = findings(document)
-    remarks = [
-        Remark(document.line(fault.path), str(fault), stops=True, instead=fault.intended_key) for fault in result.faults
+    messages = [
+        Message(document.line(fault.path), str(fault), stops=True, instead=fault.intended_key)
+        for fault in result.faults
     ]
-    remarks += [
-        Remark(document.line(fault.path), str(fault), stops=False, instead=fault.intended_key)
-        for fault in (*result.skipped, *result.remarks, *result.notes)
+    messages += [
+        Message(document.line(fault.path), str(fault), stops=False, instead=fault.intended_key)
+        for fault in (*result.skipped, *result.warnings, *result.notes)
     ]
     metadata = document.content.get("metadata") or {}
     if document.content.get("kind") != "postgresql":
-        remarks.append(Remark(document.line("kind"), "kind: must be postgresql", stops=True))
+        messages.append(Message(document.line("kind"), "kind: must be postgresql", stops=True))
     elif name and (metadata.get("name"), metadata.get("namespace", namespace)) != (name, namespace):
-        remarks.append(Remark(document.line("metadata"), f"this page is about {namespace}/{name}", stops=True))
+        messages.append(Message(document.line("metadata"), f"this page is about {namespace}/{name}", stops=True))
     return Draft(
-        text, as_written(document.content), tuple(sorted(remarks, key=lambda remark: (not remark.stops, remark.line)))
+        text,
+        as_written(document.content),
+        tuple(sorted(messages, key=lambda message: (not message.stops, message.line))),
     )
 
 
@@ -95,8 +98,8 @@ def compared(draft: Draft, present: Object) -> Draft:
     path = "spec.volume.size"
     text = f"{path}: Kubernetes cannot shrink a volume that has grown to {present['spec']['volume']['size']}; "
     text += "pgherd move copies the data to a smaller one"
-    remark = Remark(documents(draft.text, "the manifest")[0].line(path), text, stops=False)
-    return replace(draft, remarks=(remark, *draft.remarks))
+    message = Message(documents(draft.text, "the manifest")[0].line(path), text, stops=False)
+    return replace(draft, messages=(message, *draft.messages))
 
 
 def _volume_size(manifest: Mapping[str, Any]) -> Fraction | None:

@@ -140,7 +140,7 @@ def test_a_section_that_is_enabled_by_its_presence_cannot_be_switched_off(
 ) -> None:
     found = findings(Document(minimal(numberOfInstances=1, **spec), {}), CONFIG)
     assert [fault.path for fault in found.faults] == ([path] if path else [])
-    assert len([fault for fault in (*found.faults, *found.remarks) if fault.path.endswith(".enabled")]) == 1
+    assert len([fault for fault in (*found.faults, *found.warnings) if fault.path.endswith(".enabled")]) == 1
 
 
 def test_unknown_keys_get_the_nearest_known_key_as_a_suggestion() -> None:

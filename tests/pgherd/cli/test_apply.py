@@ -56,7 +56,7 @@ def test_a_missing_field_is_reported_at_its_parent() -> None:
 
 def test_an_unknown_key_is_a_warning_with_a_suggestion() -> None:
     (document,) = documents(EXAMPLE.replace("numberOfInstances", "numberOfInstance"), "file")
-    (fault,) = check(document).remarks
+    (fault,) = check(document).warnings
     assert (fault.path, fault.fix) == ("spec.numberOfInstance", "did you mean numberOfInstances?")
 
 

@@ -239,7 +239,7 @@ async def test_config_show_lists_the_overrides_of_the_operator(
     }
     assert overridden_ == {"teams_api.enable_teams_api": False, "kubernetes.watched_namespace": "default"}
     assert "Pod/postgres-operator-abc" in told["source"]
-    assert any("SCALYR_API_KEY" in remark for remark in told["remarks"])
+    assert any("SCALYR_API_KEY" in warning for warning in told["remarks"])
 
 
 async def test_the_configmap_of_the_running_operator_is_found(server: Server) -> None:

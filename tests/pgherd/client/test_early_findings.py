@@ -39,7 +39,7 @@ def with_script(sql: str) -> dict[str, Any]:
 )
 def test_validate_names_the_fix(spec: dict[str, Any], words: str) -> None:
     found = findings(Document(manifest(**spec), {}))
-    assert words in "\n".join(map(str, (*found.faults, *found.remarks, *found.skipped)))
+    assert words in "\n".join(map(str, (*found.faults, *found.warnings, *found.skipped)))
 
 
 def test_a_number_for_a_duration_gets_an_example() -> None:

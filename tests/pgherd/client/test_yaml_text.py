@@ -43,8 +43,8 @@ def test_keys_are_text(text: str, key: str) -> None:
 def test_a_key_that_is_converted_to_another_string_is_a_warning() -> None:
     text = "apiVersion: acid.zalan.do/v1\nkind: postgresql\nmetadata: {name: acid-a}\nspec:\n  users:\n    no: []\n"
     (document,) = documents(text, "file")
-    (remark,) = [remark for remark in findings(document).remarks if remark.path == "spec.users.false"]
-    assert (document.line(remark.path), remark.fix) == (6, 'write "no" in quotes if you mean this text')
+    (warning,) = [warning for warning in findings(document).warnings if warning.path == "spec.users.false"]
+    assert (document.line(warning.path), warning.fix) == (6, 'write "no" in quotes if you mean this text')
 
 
 @pytest.mark.parametrize("text", ["~: 1", "? [a]\n: 1"])

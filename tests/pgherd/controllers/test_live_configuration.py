@@ -185,7 +185,7 @@ async def test_options_that_need_a_restart_keep_their_value_and_are_reported(
 
 
 @pytest.mark.system
-async def test_a_remark_is_logged_once(life: Life, caplog: pytest.LogCaptureFixture) -> None:
+async def test_a_warning_is_logged_once(life: Life, caplog: pytest.LogCaptureFixture) -> None:
     life.create(docker_image="one:1", min_instances=3, max_instances=2)
     async with life.operating() as live:
         for image in ("two:2", "three:3"):

@@ -22,15 +22,15 @@ from tests.pgherd.desired.contexts import context
 CONFIG = overridden(default_configuration(), {"teams_api.enable_teams_api": False})
 
 
-def remarks(document: dict[str, Any], config: OperatorConfiguration) -> list[tuple[str, str]]:
+def warnings(document: dict[str, Any], config: OperatorConfiguration) -> list[tuple[str, str]]:
     """Return the path and message of each warning of ``pgherd validate``."""
     result = findings(Document(document, {}), config)
     assert result.faults == ()
-    return [(fault.path, str(fault)) for fault in (*result.skipped, *result.remarks)]
+    return [(fault.path, str(fault)) for fault in (*result.skipped, *result.warnings)]
 
 
 def test_the_minimal_manifest_has_no_warnings() -> None:
-    assert remarks(minimal(), CONFIG) == []
+    assert warnings(minimal(), CONFIG) == []
 
 
 CONTAINER = {"name": "a", "image": "b"}
@@ -102,12 +102,12 @@ VOLUME = {"name": "a", "mountPath": "/a", "volumeSource": {"emptyDir": {}}}
 )
 def test_manifests_with_warnings(spec: dict[str, Any], options: dict[str, Any], path: str) -> None:
     config = overridden(CONFIG, options)
-    assert [place for place, _ in remarks(minimal(**spec), config)] == [path]
+    assert [place for place, _ in warnings(minimal(**spec), config)] == [path]
     assert check_postgresql(parse_postgresql(minimal(**spec)), config) == []
 
 
 def test_an_old_version_that_the_default_image_lacks() -> None:
-    _, (_, said) = remarks(minimal(postgresql={"version": "13"}), CONFIG)
+    _, (_, said) = warnings(minimal(postgresql={"version": "13"}), CONFIG)
     assert f"is not in the image {CONFIG.docker_image}" in said
     assert "pgherd/postgres" in said
 
@@ -125,9 +125,9 @@ ENVELOPE = {"name": "WALG_ENVELOPE_PGP_KEY", "valueFrom": {"secretKeyRef": {"nam
 )
 def test_a_protection_of_the_archive_that_is_not_supported(variables: list[dict[str, Any]], said: list[str]) -> None:
     document = minimal(env=[{"name": "WAL_S3_BUCKET", "value": "wal"}, *variables])
-    found = remarks(document, CONFIG)
+    found = warnings(document, CONFIG)
     assert [path for path, _ in found] == said
-    assert [path for path, _ in remarks(minimal(env=[ENVELOPE]), CONFIG)] == ["spec.env[0].value"]
+    assert [path for path, _ in warnings(minimal(env=[ENVELOPE]), CONFIG)] == ["spec.env[0].value"]
     assert "secret" not in str(found)
 
 
@@ -136,8 +136,8 @@ def test_a_directory_that_the_operators_bucket_overrides() -> None:
         overridden(CONFIG, {"aws_or_gcp.wal_s3_bucket": "wal"}),
         {"name": "WALG_FILE_PREFIX", "value": "/mnt/a"},
     )
-    assert [path for path, _ in remarks(minimal(env=[directory]), config)] == ["variable WALG_FILE_PREFIX of the pods"]
-    assert remarks(minimal(env=[directory, {"name": "WAL_S3_BUCKET", "value": ""}]), config) == []
+    assert [path for path, _ in warnings(minimal(env=[directory]), config)] == ["variable WALG_FILE_PREFIX of the pods"]
+    assert warnings(minimal(env=[directory, {"name": "WAL_S3_BUCKET", "value": ""}]), config) == []
 
 
 def test_a_password_with_a_line_end_is_named_without_the_password() -> None:
@@ -168,7 +168,7 @@ def test_a_password_with_a_line_end_is_named_without_the_password() -> None:
 )
 def test_names_that_are_too_long_for_poolers(length: int, spec: dict[str, Any], longest: int | None) -> None:
     document = Document(minimal(**spec) | {"metadata": {"name": "a" * length}}, {})
-    sentences = [str(fault) for fault in findings(document, CONFIG, created=True).remarks]
+    sentences = [str(fault) for fault in findings(document, CONFIG, created=True).warnings]
     assert len(sentences) == (longest is not None)
     assert all(text.endswith(f"use at most {longest} characters in a new cluster") for text in sentences)
 
@@ -179,12 +179,12 @@ def test_a_misspelt_owner_is_named_with_the_role_that_was_meant() -> None:
         "spec.databases.shop: the owner is not a role of this cluster (is shpo); "
         "did you mean shop? Otherwise add shpo to spec.users"
     )
-    assert remarks(manifest, default_configuration()) == [("spec.databases.shop", sentence)]
+    assert warnings(manifest, default_configuration()) == [("spec.databases.shop", sentence)]
     elsewhere = parse_configmap({"infrastructure_roles_secret_name": "roles"})
-    assert remarks(manifest, elsewhere) == [("spec.databases.shop", sentence)]
+    assert warnings(manifest, elsewhere) == [("spec.databases.shop", sentence)]
 
 
 def test_owners_from_other_sources_cause_no_warning() -> None:
     config = parse_configmap({"infrastructure_roles_secret_name": "roles"})
-    assert remarks(minimal(databases={"foo": "stranger"}), config) == []
-    assert remarks(minimal(preparedDatabases={"a": {}}, databases={"foo": "a_owner"}), CONFIG) == []
+    assert warnings(minimal(databases={"foo": "stranger"}), config) == []
+    assert warnings(minimal(preparedDatabases={"a": {}}, databases={"foo": "a_owner"}), CONFIG) == []

@@ -4,7 +4,7 @@ import pytest
 
 from pgherd.desired.logical_backup import desired_backup_job
 from pgherd_instance.jobs.dumps.logical_backup import sources
-from tests.pgherd.desired.remarks import remarks
+from tests.pgherd.desired.validation import warnings
 from tests.pgherd.plan.worlds import LEADER, make_cluster
 
 
@@ -25,5 +25,5 @@ def test_the_job_finds_the_replica_by_the_configured_label(label):
 
 def test_a_retention_that_the_job_would_ignore_is_named():
     field = "spec.logicalBackupRetention"
-    assert "all dumps" in remarks(enableLogicalBackup=True, logicalBackupRetention="3 dys")[field]
-    assert field not in remarks(enableLogicalBackup=True, logicalBackupRetention="3 days")
+    assert "all dumps" in warnings(enableLogicalBackup=True, logicalBackupRetention="3 dys")[field]
+    assert field not in warnings(enableLogicalBackup=True, logicalBackupRetention="3 days")

@@ -11,11 +11,11 @@ from pgherd.client.manifests.line_numbers import Document
 from pgherd.desired.advice.parameters import LEAST, SET_BY_PATRONI
 from pgherd_instance.patroni.features.short_lock import with_short_lock
 from tests.pgherd.desired.contexts import manifest
-from tests.pgherd.desired.remarks import remarks
+from tests.pgherd.desired.validation import warnings
 
 
 def parameter(name: str, value: str) -> str:
-    found = remarks(postgresql={"version": "17", "parameters": {name: value}})
+    found = warnings(postgresql={"version": "17", "parameters": {name: value}})
     return found.get(f"spec.postgresql.parameters.{name}", "")
 
 
@@ -77,7 +77,7 @@ def test_each_timeout_that_patroni_shortens_is_reported(settings: dict[str, int]
     after = dict(before)
     with_short_lock(Config._validate_and_adjust_timeouts, Config.__new__(Config), after)
     result = findings(Document(manifest(patroni=settings), {}))
-    found = " ".join(map(str, result.remarks))
+    found = " ".join(map(str, result.warnings))
     assert bool(found) == (after != before), found
     for key, value in after.items():
         if value != before[key]:

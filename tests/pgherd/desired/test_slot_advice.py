@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.pgherd.desired.remarks import remarks
+from tests.pgherd.desired.validation import warnings
 
 FEED = {"type": "logical", "database": "shop", "plugin": "pgoutput"}
 SHOP = {"users": {"picker": []}, "databases": {"shop": "picker"}}
@@ -37,9 +37,9 @@ def slots(**declared: dict[str, str]) -> dict[str, Any]:
     ],
 )
 def test_a_missing_prerequisite(spec: dict[str, Any], path: str, words: str) -> None:
-    assert words in remarks(**spec)[f"spec.{path}"]
+    assert words in warnings(**spec)[f"spec.{path}"]
 
 
 @pytest.mark.parametrize("spec", [LOGICAL, {**SHOP, "streams": [STREAM]}])
-def test_a_possible_slot_gets_no_remark(spec: dict[str, Any]) -> None:
-    assert not [text for text in remarks(**spec, **slots(feed=FEED)).values() if "slot" in text]
+def test_a_possible_slot_gets_no_warning(spec: dict[str, Any]) -> None:
+    assert not [text for text in warnings(**spec, **slots(feed=FEED)).values() if "slot" in text]

@@ -60,7 +60,7 @@ def test_a_value_that_breaks_a_new_cluster_is_a_fault(parameters: dict[str, str]
 def test_an_unknown_time_zone_is_a_warning(zone: str, fix: str | None) -> None:
     """The image may know a newer one. A running cluster asks its primary."""
     found = findings(Document(manifest(**spec({"TimeZone": zone})), {}))
-    assert [fault.fix for fault in found.remarks] == ([fix] if fix else [])
+    assert [fault.fix for fault in found.warnings] == ([fix] if fix else [])
     assert found.faults == ()
 
 

@@ -100,8 +100,8 @@ def test_validation_warns_of_a_null_that_other_programs_would_send() -> None:
     manifest = {**ACID, **OBJECTS["cluster"], "metadata": METADATA}
 
     def warned(*path: str) -> list[str]:
-        remarks = findings(Document(with_null(manifest, path), {})).remarks
-        return [remark.path for remark in remarks if "server-side" in remark.problem]
+        warnings = findings(Document(with_null(manifest, path), {})).warnings
+        return [warning.path for warning in warnings if "server-side" in warning.problem]
 
     assert warned("spec", "postgresql", "parameters") == ["spec.postgresql.parameters"]
     assert warned("spec", "users", "app") == []

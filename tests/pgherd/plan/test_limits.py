@@ -34,7 +34,7 @@ def iterations(number: int) -> dict[str, Any]:
 def test_validate_warns_of_many_databases() -> None:
     result = validated(users={"u": []}, databases={f"d{number}": "u" for number in range(501)})
     assert not result.faults
-    assert any("more than 500 databases" in str(remark) for remark in result.remarks)
+    assert any("more than 500 databases" in str(warning) for warning in result.warnings)
 
 
 @pytest.mark.parametrize(

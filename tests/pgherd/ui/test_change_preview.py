@@ -38,13 +38,13 @@ def test_faults_are_shown_at_their_lines() -> None:
     text = editable(RESOURCE)
     typo = read(text.replace("numberOfInstances", "numberOfInstance"), "default", "acid-demo")
     assert not typo.usable
-    assert "numberOfInstances" in {remark.instead for remark in typo.remarks}
+    assert "numberOfInstances" in {message.instead for message in typo.messages}
     line = text.splitlines().index("  numberOfInstances: 2") + 1
     assert f"{line} did you mean numberOfInstances?" in {
-        f"{it.line} {it.text.rpartition('; ')[2]}" for it in typo.remarks
+        f"{it.line} {it.text.rpartition('; ')[2]}" for it in typo.messages
     }
     assert read(text, "default", "acid-demo").usable
-    assert [it.text for it in read(text, "default", "other").remarks if it.stops] == [
+    assert [it.text for it in read(text, "default", "other").messages if it.stops] == [
         "this page is about default/other"
     ]
     assert not read("a: [", "default", "acid-demo").usable
@@ -66,6 +66,6 @@ def test_only_differences_are_sent() -> None:
 def test_only_a_misspelt_key_is_offered_as_a_replacement_for_the_key() -> None:
     text = editable(RESOURCE).replace("work_mem", "work_men")
     text += "  tolerationz: []\n  users: {shop_owner: []}\n  databases: {shop: shop_ownr}\n"
-    remarks = read(text, "default", "acid-demo").remarks
-    assert any("did you mean shop_owner?" in remark.text for remark in remarks)
-    assert {remark.instead for remark in remarks} == {"", "work_mem", "tolerations"}
+    messages = read(text, "default", "acid-demo").messages
+    assert any("did you mean shop_owner?" in message.text for message in messages)
+    assert {message.instead for message in messages} == {"", "work_mem", "tolerations"}

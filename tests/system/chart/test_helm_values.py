@@ -139,9 +139,9 @@ def test_every_option_keeps_its_name_and_place(group: str, key: str) -> None:
 @pytest.mark.parametrize("key", OWN_TOP_LEVEL)
 def test_every_other_value(key: str) -> None:
     given, expected = OWN_TOP_LEVEL[key]
-    values, remarks = convert({key: given})
+    values, notes = convert({key: given})
     assert {name: values[name] for name in expected} == expected
-    assert not remarks
+    assert not notes
 
 
 @pytest.mark.parametrize(
@@ -157,8 +157,8 @@ def test_every_other_value(key: str) -> None:
     ],
 )
 def test_lost_values_are_reported(old: dict[str, Any], said: str) -> None:
-    _, remarks = convert(old)
-    assert any(said in remark for remark in remarks)
+    _, notes = convert(old)
+    assert any(said in note for note in notes)
 
 
 def test_the_notation_of_a_configmap_is_converted() -> None:
@@ -176,8 +176,8 @@ def test_the_notation_of_a_configmap_is_converted() -> None:
         ]["target_major_version"]
         == "17"
     )
-    _, remarks = convert({"configGeneral": {"workers": "six"}})
-    assert "configGeneral.workers: cannot be read: write a whole number" in remarks
+    _, notes = convert({"configGeneral": {"workers": "six"}})
+    assert "configGeneral.workers: cannot be read: write a whole number" in notes
 
 
 def test_accounts_and_priority_classes_keep_their_names() -> None:

@@ -25,9 +25,9 @@ from pgherd.api.manifest.size import too_large
 from pgherd.api.manifest.unknown_keys import unknown_keys, useless_switches
 from pgherd.client.manifests.kinds import is_ours, type_fault
 from pgherd.client.manifests.line_numbers import TEMPLATE, TEMPLATE_FIX, Document, is_template
-from pgherd.client.manifests.nulls import null_remarks
+from pgherd.client.manifests.nulls import null_warnings
 from pgherd.client.manifests.sizes import child_faults, object_faults
-from pgherd.client.manifests.strings import helm_expression, metadata_faults, time_zone_remarks
+from pgherd.client.manifests.strings import helm_expression, metadata_faults, time_zone_warnings
 from pgherd.client.settings import CONFIG_MAP, is_configuration, parse
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.key import Key
@@ -43,13 +43,13 @@ class Findings:
     """Result of validating an object.
 
     * ``faults``: errors that make it unusable
-    * ``remarks``: warnings; it works, but not quite as written
+    * ``warnings``: it works, but not quite as written
     * ``notes``: what only the running clusters show
     * ``skipped``: parts that are not created, although the cluster is
     """
 
     faults: tuple[Fault, ...] = ()
-    remarks: tuple[Fault, ...] = ()
+    warnings: tuple[Fault, ...] = ()
     notes: tuple[Fault, ...] = ()
     skipped: tuple[Fault, ...] = ()
 
@@ -83,8 +83,8 @@ def findings(document: Document, config: OperatorConfiguration | None = None, *,
         (*document.repeated, *_without_templates(result.faults)),
         (
             *document.misread,
-            *(fault for fault in (*unknown_keys(obj, kind), *null_remarks(obj)) if fault.path not in named),
-            *result.remarks,
+            *(fault for fault in (*unknown_keys(obj, kind), *null_warnings(obj)) if fault.path not in named),
+            *result.warnings,
         ),
         () if result.faults else result.notes,
         result.skipped,
@@ -126,11 +126,11 @@ def _of_kind(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: 
         content: Mapping[str, Any] = obj.get(prefix[:-1]) or {}
         settings = parse(obj, kind)
         faults = unusable_options(settings)
-        remarks = [_placed(fault, prefix) for fault in notices(settings, content) if fault not in faults]
-        remarks += _unknown_options(content) if kind == CONFIG_MAP else []
+        warnings = [_placed(fault, prefix) for fault in notices(settings, content) if fault not in faults]
+        warnings += _unknown_options(content) if kind == CONFIG_MAP else []
         notes = etcd_notes(settings)
         placed = (tuple(_placed(fault, prefix) for fault in found) for found in (faults, notes))
-        return Findings(next(placed), tuple(remarks), next(placed))
+        return Findings(next(placed), tuple(warnings), next(placed))
     return Findings()
 
 
@@ -153,12 +153,12 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
             faults = list(error.faults)
     notices = advice(context)
     skipped = [notice.fault for notice in notices if notice.skips and notice.fault.path.startswith("spec.")]
-    remarks = [notice.fault for notice in notices if notice.fault not in skipped]
+    warnings = [notice.fault for notice in notices if notice.fault not in skipped]
     skipped += _script_faults(context)
-    remarks += time_zone_remarks(manifest)
+    warnings += time_zone_warnings(manifest)
     for fault, is_certain in _database_faults(context):
-        (skipped if is_certain else remarks).append(fault)
-    return Findings(tuple(faults), tuple(remarks), skipped=tuple(skipped))
+        (skipped if is_certain else warnings).append(fault)
+    return Findings(tuple(faults), tuple(warnings), skipped=tuple(skipped))
 
 
 def _postgres_database(obj: Mapping[str, Any]) -> Findings:
@@ -169,8 +169,8 @@ def _postgres_database(obj: Mapping[str, Any]) -> Findings:
     manifest = parse_postgres_database(obj)
     name = default_name(Key(manifest.metadata.namespace or "default", manifest.metadata.name))
     problem, fix = name_problem(name), "change it, unless the cluster's spec.tenants.assign has another name"
-    remark = Fault("metadata.name", f"gives the database the name {name}, which {problem}", fix)
-    return Findings(tuple(request_faults(manifest)), (remark,) if problem else ())
+    warning = Fault("metadata.name", f"gives the database the name {name}, which {problem}", fix)
+    return Findings(tuple(request_faults(manifest)), (warning,) if problem else ())
 
 
 def _script_faults(context: Context) -> Iterator[Fault]:

@@ -23,7 +23,7 @@ def without_nulls(manifest: Mapping[str, Any]) -> dict[str, Any]:
     return pruned
 
 
-def null_remarks(manifest: Mapping[str, Any]) -> list[Fault]:
+def null_warnings(manifest: Mapping[str, Any]) -> list[Fault]:
     """Warn of each null that :func:`without_nulls` removes, because other programs send it."""
     removed: list[Path] = []
     _pruned(_schema(manifest), manifest, (), removed)

@@ -66,7 +66,7 @@ _PLACE = re.compile(r"[A-Za-z_]+(/[A-Za-z0-9_+-]+)+")
 """Other notations, such as ``UTC+3``, are left to PostgreSQL."""
 
 
-def time_zone_remarks(postgresql: Postgresql) -> Iterator[Fault]:
+def time_zone_warnings(postgresql: Postgresql) -> Iterator[Fault]:
     """Warn about time zones that this machine does not know. They are not errors: the image may know newer names."""
     known: dict[str, str] = {}
     for name, value in (postgresql.spec.postgresql.parameters or {}).items():

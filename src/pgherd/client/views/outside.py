@@ -57,9 +57,9 @@ class Outside:
         if config is not None and any(value_of(config, path) != value_of(self.settings.config, path) for path in paths):
             return None
         if not self._objects:
-            objects, remarks = await published_objects(self.session, self.settings)
+            objects, warnings = await published_objects(self.session, self.settings)
             self._objects.append(objects)
-            self.unknown |= dict.fromkeys(remarks)
+            self.unknown |= dict.fromkeys(warnings)
         return self._objects[0]
 
     def may_be_watched(self, namespace: str) -> bool:

@@ -110,7 +110,7 @@ class ClusterPreview:
     ends_protection: bool = False
     """True if the edit turns ``spec.deletionProtection`` off."""
     notes: tuple[str, ...] = ()
-    """Remarks on the edit itself. The forecast has those on its steps."""
+    """Notes on the edit itself. The forecast has those on its steps."""
 
     @property
     def untried(self) -> list[str]:
@@ -176,7 +176,7 @@ async def preview_cluster(
 async def _edits(
     session: Session, edited: PostgresqlResource, scenario: Scenario
 ) -> tuple[tuple[Edit, ...], bool, tuple[str, ...]]:
-    """Return the scenario's edits of the stored manifest, True if they end its deletion protection, and remarks."""
+    """Return the scenario's edits of the stored manifest, True if they end its deletion protection, and notes."""
     if scenario.manifest is None and scenario.patch is None:
         return (), False, ()
     spec = fields(edited.spec)
@@ -209,9 +209,9 @@ async def _outside(session: Session, configuration: str, resource: PostgresqlRes
     if settings.obj is None and settings.publication is None and read_status(resource):
         fix = "if the cluster's operator has one, name it with --configuration"
         session.unread.add(ASSUMED, f"no configuration was found. To fix: {fix}")
-    if exact and settings.revealed is not None and settings.revealed.remarks:
-        raise UnknownSettings(f"cannot read {'; '.join(settings.revealed.remarks)}", code=403)
-    return Outside(session, settings, dict.fromkeys(settings.remarks if settings.is_published else ()))
+    if exact and settings.revealed is not None and settings.revealed.warnings:
+        raise UnknownSettings(f"cannot read {'; '.join(settings.revealed.warnings)}", code=403)
+    return Outside(session, settings, dict.fromkeys(settings.warnings if settings.is_published else ()))
 
 
 def _not_read(planned: PlannedPass, unread: Mapping[str, str]) -> Iterator[str]:

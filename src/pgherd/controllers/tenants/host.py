@@ -36,7 +36,7 @@ class Host:
     has_second_writer: bool = False
     """True if the other cluster of a pair accepts writes too."""
 
-    def remark_on(self, answer: Answer) -> Answer:
+    def with_warning(self, answer: Answer) -> Answer:
         """Warn a served tenant of a second writer. Tenants cannot read the cluster's status."""
         if not self.has_second_writer or answer.reason is not TenantReason.AVAILABLE:
             return answer

@@ -230,7 +230,7 @@ class TenantRounds:
         if (answer := await visitor.serve(tenant)) is None:
             self.queue.add_after(tenant.offer.cluster, SOON)
         else:
-            await self._report(tenant.request, visitor.host.remark_on(answer), tenant)
+            await self._report(tenant.request, visitor.host.with_warning(answer), tenant)
 
     async def _remove(self, visitor: Visitor, record: TenantRecord) -> None:
         if await visitor.remove(record) is None:

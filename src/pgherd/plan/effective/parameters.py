@@ -62,8 +62,8 @@ def _judge(
         yield FieldVerdict(Outcome.REFUSED, Fault(path, problem, _NARROW, shown(value)), running, digest=digest)
     elif obstacle := trials.untried.get(path):
         yield from without_trial(observed, obstacle, path, digest, running)
-    elif (remark := trials.remarks.get(name)) and not is_controlled_by_patroni(name):
-        yield FieldVerdict(Outcome.PASSED, Fault(path, remark, value=shown(value)))
+    elif (warning := trials.warnings.get(name)) and not is_controlled_by_patroni(name):
+        yield FieldVerdict(Outcome.PASSED, Fault(path, warning, value=shown(value)))
 
 
 def with_removed_limits(observed: Observed, ctx: Context) -> Context:

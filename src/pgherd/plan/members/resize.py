@@ -43,7 +43,7 @@ class ResizePod(Step):
     request: ResizeRequest
     patch: tuple[Mapping[str, Any], ...] = field(repr=False)
     notes: tuple[str, ...] = (FALLBACK,)
-    """Remarks for the forecast."""
+    """Notes for the forecast."""
 
     @property
     def subject(self) -> str:

@@ -76,10 +76,10 @@ def plan_tenant(tenant: Tenant, facts: TenantFacts, pause: str = "") -> list[Ten
     if facts.inside is not None and (steps := list(_contents(tenant, facts.inside))):
         waiting = Answer(TenantReason.WAITING_FOR_CLUSTER, pause) if pause else None
         return waiting or _missing_extension(tenant, steps, facts.inside) or steps
-    return credentials or _missing_key(tenant, data) or Answer(TenantReason.AVAILABLE, _remark(tenant, facts))
+    return credentials or _missing_key(tenant, data) or Answer(TenantReason.AVAILABLE, _note(tenant, facts))
 
 
-def _remark(tenant: Tenant, facts: TenantFacts) -> str:
+def _note(tenant: Tenant, facts: TenantFacts) -> str:
     if isinstance(facts.secrets.supplied, Fault):
         return f"the password is kept. {facts.secrets.supplied}"
     return remaining_ties(tenant.offer, facts.ownership, tenant.record.database)

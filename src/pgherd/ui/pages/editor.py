@@ -47,7 +47,7 @@ async def plan(request: PageRequest) -> Page:
     planned_for = _manifest_of(resource)
     if not patch["spec"]:
         unchanged = "Nothing differs from the cluster's manifest."
-        return await editor(request, key, replace(draft, remarks=()), notice=unchanged)
+        return await editor(request, key, replace(draft, messages=()), notice=unchanged)
     if form.get("apply") == planned_for:
         if form.get("when") == "now":
             patch["metadata"] = {"annotations": open_window_annotation()}
@@ -122,8 +122,8 @@ async def check(request: PageRequest) -> dict[str, Any]:
             field.path: field.value for fields in groups_of(draft.text, new=key is None).values() for field in fields
         },
         "remarks": [
-            {"line": remark.line, "text": remark.text, "stops": remark.stops, "instead": remark.instead}
-            for remark in draft.remarks
+            {"line": message.line, "text": message.text, "stops": message.stops, "instead": message.instead}
+            for message in draft.messages
         ],
         "usable": draft.usable,
         "sentence": "",

@@ -28,10 +28,10 @@ async def operator(request: PageRequest) -> Page:
     """Show the leader, its queue, waiting clusters and installation problems."""
     rows = await request.rows()
     home = Session(request.kube, request.kube.namespace)
-    content: dict[str, Any] = {"states": [], "problem": "", "source": "", "remarks": []}
+    content: dict[str, Any] = {"states": [], "problem": "", "source": "", "warnings": []}
     try:
         settings = await _settings(request)
-        content |= {"source": settings.source, "remarks": _remarks(settings)}
+        content |= {"source": settings.source, "warnings": _warnings(settings)}
         states = await operators(Session(request.kube, settings.namespace or home.namespace))
         # The operator's answers reveal clusters in all namespaces.
         counts = (await request.places()).everywhere
@@ -59,8 +59,8 @@ async def _checks(session: Session) -> list[Any]:
         return []  # the problem is shown already
 
 
-def _remarks(settings: Settings) -> list[str]:
-    return [*map(str, notices(settings.config, settings.content)), *settings.remarks]
+def _warnings(settings: Settings) -> list[str]:
+    return [*map(str, notices(settings.config, settings.content)), *settings.warnings]
 
 
 async def options(request: PageRequest) -> Page:
@@ -71,4 +71,4 @@ async def options(request: PageRequest) -> Page:
     text, everything = request.query("q"), bool(request.query("all") or request.query("q"))
     shown = [field for field in fields if (everything or field.decided) and field.fits(text)]
     content = {"fields": fields, "shown": shown, "query": text, "everything": everything}
-    return Page("options.html", {**content, "source": settings.source, "remarks": _remarks(settings)})
+    return Page("options.html", {**content, "source": settings.source, "warnings": _warnings(settings)})

@@ -80,9 +80,9 @@ def show(file: str, version: str = "", installation: Installation | None = None)
     """
     old = read_values(file, _names())
     release, choice = choose_release(version, installation, old.versions)
-    values, remarks = convert(old.values, release, installation)
-    for remark in (*choice, *old.notes, *remarks):
-        output.note(f"note: {remark}", style="yellow")
+    values, notes = convert(old.values, release, installation)
+    for note in (*choice, *old.notes, *notes):
+        output.note(f"note: {note}", style="yellow")
     sys.stdout.write("# Made by pgherd helm-values.\n")
     sys.stdout.write(dump(values, width=10**6))
 
@@ -91,25 +91,25 @@ def convert(
     old: Mapping[str, Any], release: Release = ASSUMED, installation: Installation | None = None
 ) -> tuple[Values, list[str]]:
     """Return the converted values and notes for the user. Raises PgherdError for a value of the wrong type."""
-    remarks: list[str] = []
+    notes: list[str] = []
     old = _with_priority_mapping(old, release)
     _require_shapes(old)
     values: Values = {"nameOverride": old.get("nameOverride") or "postgres-operator"}
     values |= {key: old[key] for key in AS_THEY_ARE if old.get(key) is not None}
-    values |= {key: _with_empty_texts(values[key], key, remarks) for key in TEXT_MAPS if key in values}
+    values |= {key: _with_empty_texts(values[key], key, notes) for key in TEXT_MAPS if key in values}
     for key, value in old.items():
         if key in _CONVERTED:
-            values |= _CONVERTED[key](value, remarks)
+            values |= _CONVERTED[key](value, notes)
         elif key not in _names():
             hint = f". Did you mean {near}?" if (near := nearest(str(key), _names())) else ""
-            remarks.append(f"{key}: not a value of the Zalando chart; left out{hint}")
-    values["configuration"] = _configuration(old, release, installation, remarks)
-    _environment(values, remarks)
+            notes.append(f"{key}: not a value of the Zalando chart; left out{hint}")
+    values["configuration"] = _configuration(old, release, installation, notes)
+    _environment(values, notes)
     # The Zalando chart has no NetworkPolicy, and a Teams API or API server may listen on any port.
     values["networkPolicy"] = {"enabled": False}
     # Running pods depend on the previous release's ClusterRole, which Helm would otherwise delete.
     values["rbac"] = {**values.get("rbac", {}), "clusterWide": True}
-    return _renamed(values, remarks), remarks
+    return _renamed(values, notes), notes
 
 
 def _names() -> tuple[str, ...]:
@@ -134,19 +134,19 @@ def _require_shapes(old: Mapping[str, Any]) -> None:
             raise PgherdError(f"{key}: must be a list. To fix: write each entry as {entry}")
 
 
-def _with_empty_texts(texts: Any, name: str, remarks: list[str]) -> Values:
+def _with_empty_texts(texts: Any, name: str, notes: list[str]) -> Values:
     """Kubernetes stores a label or an annotation without a value as an empty text."""
-    remarks += [f'{name}.{key}: has no value; written as ""' for key, text in (texts or {}).items() if text is None]
+    notes += [f'{name}.{key}: has no value; written as ""' for key, text in (texts or {}).items() if text is None]
     return {key: "" if text is None else text for key, text in (texts or {}).items()}
 
 
 def _configuration(
-    old: Mapping[str, Any], release: Release, installation: Installation | None, remarks: list[str]
+    old: Mapping[str, Any], release: Release, installation: Installation | None, notes: list[str]
 ) -> Values:
-    given = dict(_given(old, remarks))
+    given = dict(_given(old, notes))
     options = _of_chart(old, given)
     if installation is not None:
-        options = _of_installation(installation, given, {**release.defaults, **options}, remarks)
+        options = _of_installation(installation, given, {**release.defaults, **options}, notes)
     for path, default in release.defaults.items():
         value = options.get(path)
         if value is None or (value == "" and all_options()[path].defaults.fallback):
@@ -158,22 +158,22 @@ def _configuration(
     return config
 
 
-def _given(old: Mapping[str, Any], remarks: list[str]) -> Iterator[tuple[str, Any]]:
+def _given(old: Mapping[str, Any], notes: list[str]) -> Iterator[tuple[str, Any]]:
     """The options of the file, by path. None removes a default of the chart."""
     options = all_options()
     for group, section in SECTIONS.items():
         if _never_counted(group, old):
-            remarks += [f"{group}: {NEVER_COUNTED}"] if old.get(group) else []
+            notes += [f"{group}: {NEVER_COUNTED}"] if old.get(group) else []
             continue
         for key, value in (old.get(group) or {}).items():
             path = _path(section, key)
             if path in options:
                 merged = _with_default_keys(value, DEFAULTS[group].get(key))
-                yield path, _typed(options[path], merged, f"{group}.{key}", remarks)
+                yield path, _typed(options[path], merged, f"{group}.{key}", notes)
             elif key not in REMOVED_OPTIONS:
-                remarks.append(f"{group}.{key}: not an option of this group; left out")
+                notes.append(f"{group}.{key}: not an option of this group; left out")
             elif not is_former_default(path, value):
-                remarks.append(f"{group}.{key}: was removed and has no effect; left out")
+                notes.append(f"{group}.{key}: was removed and has no effect; left out")
 
 
 def _with_default_keys(value: Any, default: Any) -> Any:
@@ -193,18 +193,18 @@ def _of_chart(old: Mapping[str, Any], given: Values) -> Values:
     return options | dict(_written_by_its_template(old, options))
 
 
-def _of_installation(installation: Installation, given: Values, expected: Values, remarks: list[str]) -> Values:
+def _of_installation(installation: Installation, given: Values, expected: Values, notes: list[str]) -> Values:
     """The stored options, below those of the file. ``expected`` is the result without the installation."""
     options = all_options()
-    stored = {path: _typed(options[path], value, path, remarks) for path, value in installation.options.items()}
+    stored = {path: _typed(options[path], value, path, notes) for path, value in installation.options.items()}
     # pgherd's chart would otherwise give the pods its PriorityClass.
     stored.setdefault("kubernetes.pod_priority_class_name", "")
     chosen = {path: expected[path] for path, value in given.items() if value is not None}
     differing = [path for path, value in stored.items() if _differs(options[path], expected.get(path), value)]
     if taken := [path for path in differing if path not in chosen]:
-        remarks.append(f"taken from {installation.source}: {', '.join(taken)}")
+        notes.append(f"taken from {installation.source}: {', '.join(taken)}")
     if kept := [path for path in differing if path in chosen]:
-        remarks.append(f"{installation.source} has other values, which the file's will replace: {', '.join(kept)}")
+        notes.append(f"{installation.source} has other values, which the file's will replace: {', '.join(kept)}")
     return stored | chosen
 
 
@@ -218,14 +218,14 @@ def _path(section: str, key: object) -> str:
     return f"{section}.{key}" if section else str(key)
 
 
-def _typed(option: Option, value: Any, name: str, remarks: list[str]) -> Any:
+def _typed(option: Option, value: Any, name: str, notes: list[str]) -> Any:
     """Convert a value to its option's type.
 
     The Zalando chart also accepts ConfigMap notation: ``"6"``, ``"false"``, ``key:value,key:value``.
     """
     kind = base_type(option.field.annotation)
     if isinstance(value, dict):  # the API server drops entries without a value from the configuration
-        remarks += [f"{name}.{key}: has no value; left out" for key, item in value.items() if item is None]
+        notes += [f"{name}.{key}: has no value; left out" for key, item in value.items() if item is None]
         return {key: item for key, item in value.items() if item is not None}
     if kind is str:
         return str(value) if isinstance(value, int | float) and not isinstance(value, bool) else value
@@ -234,7 +234,7 @@ def _typed(option: Option, value: Any, name: str, remarks: list[str]) -> Any:
     try:
         return decode(option, value)
     except ValueError as error:
-        remarks.append(f"{name}: cannot be read: {error}")
+        notes.append(f"{name}: cannot be read: {error}")
         return value
 
 
@@ -264,18 +264,18 @@ def _set(config: Values, path: str, value: Any) -> None:
     (config.setdefault(section, {}) if section else config)[key] = value
 
 
-def _image(value: Any, remarks: list[str]) -> Values:
-    remarks.append("image: names the Zalando operator; left out. For a private registry, set image.registry")
+def _image(value: Any, notes: list[str]) -> Values:
+    notes.append("image: names the Zalando operator; left out. For a private registry, set image.registry")
     return {}
 
 
-def _logging(value: Any, remarks: list[str]) -> Values:
+def _logging(value: Any, notes: list[str]) -> Values:
     if not value:
-        remarks.append("enableJsonLogging: the operator logs in JSON wherever its output is not a terminal")
+        notes.append("enableJsonLogging: the operator logs in JSON wherever its output is not a terminal")
     return {}
 
 
-def _arguments(arguments: Any, remarks: list[str]) -> Values:
+def _arguments(arguments: Any, notes: list[str]) -> Values:
     words = []
     for word in arguments or ():
         flag, _, value = str(word).partition("=")
@@ -283,16 +283,16 @@ def _arguments(arguments: Any, remarks: list[str]) -> Values:
         if new and value:
             words += [new, value]
         else:
-            remarks.append(f"extraArgs: {word} has no counterpart here; left out")
+            notes.append(f"extraArgs: {word} has no counterpart here; left out")
     return {"extraArgs": words} if words else {}
 
 
-def _priority(priority: Any, remarks: list[str]) -> Values:
+def _priority(priority: Any, notes: list[str]) -> Values:
     names = {"create": "create", "name": "name", "priority": "value"}
     return {"podPriorityClass": {names[key]: value for key, value in (priority or {}).items() if key in names}}
 
 
-def _readiness(value: Any, remarks: list[str]) -> Values:
+def _readiness(value: Any, notes: list[str]) -> Values:
     return {"readinessProbe": dict(value) if value else None}
 
 
@@ -305,7 +305,7 @@ _CONVERTED: Mapping[str, Callable[[Any, list[str]], Values]] = {
 }
 
 
-def _environment(values: Values, remarks: list[str]) -> None:
+def _environment(values: Values, notes: list[str]) -> None:
     """Move WATCHED_NAMESPACE into the configuration, and drop variables that the chart manages."""
     left = []
     for variable in values.get("extraEnvs", ()):
@@ -313,7 +313,7 @@ def _environment(values: Values, remarks: list[str]) -> None:
         if name == "WATCHED_NAMESPACE" and "value" in variable:
             values["configuration"]["kubernetes"]["watched_namespace"] = variable["value"]
         elif name in ("WATCHED_NAMESPACE", "OPERATOR_NAMESPACE", "CRD_READY_WAIT_INTERVAL", "CRD_READY_WAIT_TIMEOUT"):
-            remarks.append(f"extraEnvs: {name} is managed by the chart; left out")
+            notes.append(f"extraEnvs: {name} is managed by the chart; left out")
         else:
             left.append(variable)
     values.pop("extraEnvs", None)
@@ -321,12 +321,12 @@ def _environment(values: Values, remarks: list[str]) -> None:
         values["extraEnvs"] = left
 
 
-def _renamed(value: Any, remarks: list[str]) -> Any:
+def _renamed(value: Any, notes: list[str]) -> Any:
     """Rename references to the chart's named templates inside values."""
     if isinstance(value, dict):
-        return {key: _renamed(inner, remarks) for key, inner in value.items()}
+        return {key: _renamed(inner, notes) for key, inner in value.items()}
     if isinstance(value, list):
-        return [_renamed(inner, remarks) for inner in value]
+        return [_renamed(inner, notes) for inner in value]
     if isinstance(value, str) and "postgres-operator." in value and "{{" in value:
         return value.replace('"postgres-operator.', '"pgherd.')
     return value

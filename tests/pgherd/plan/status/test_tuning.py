@@ -137,13 +137,13 @@ def test_the_status_and_the_console_give_the_reasons() -> None:
 
 
 def test_a_preview_names_memory_that_the_change_overcommits() -> None:
-    def remarks(was: dict[str, Any], written: dict[str, Any]) -> list[str]:
+    def warnings(was: dict[str, Any], written: dict[str, Any]) -> list[str]:
         cluster = make_cluster(PAIR, was=was, spec=written)
         return list(untried(cluster.observed, cluster.context))
 
     modest, large = spec("16Gi", None), spec("16Gi", None, work_mem="32MB")
-    assert remarks(modest, large) == [
+    assert warnings(modest, large) == [
         "spec.postgresql.parameters.work_mem under load: "
         "546 connections may use 32 MB each, which exceeds the memory limit of 16 GB"
     ]
-    assert remarks(large, large) == remarks(large, modest) == remarks(modest, spec("512Mi")) == []
+    assert warnings(large, large) == warnings(large, modest) == warnings(modest, spec("512Mi")) == []

@@ -9,8 +9,8 @@ from pgherd.client.manifests.line_numbers import Document
 from tests.pgherd.desired.contexts import manifest
 
 
-def remarks(**spec: Any) -> dict[str, str]:
+def warnings(**spec: Any) -> dict[str, str]:
     """Path → sentence."""
     result = findings(Document(manifest(**spec), {}))
     assert result.faults == ()
-    return {fault.path: str(fault) for fault in (*result.skipped, *result.remarks)}
+    return {fault.path: str(fault) for fault in (*result.skipped, *result.warnings)}
