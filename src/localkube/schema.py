@@ -98,7 +98,7 @@ STRING = Node({"type": "string"})
 
 @dataclass
 class Report:
-    """Findings of :func:`clean`: paths of ``unknown`` fields, and a line for each value of a ``wrong`` type."""
+    """Result of :func:`clean`: paths of ``unknown`` fields, and a line for each value of a ``wrong`` type."""
 
     unknown: list[str] = field(default_factory=list)
     wrong: list[str] = field(default_factory=list)

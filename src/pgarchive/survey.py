@@ -33,7 +33,7 @@ SAMPLES = 8
 
 
 @dataclass(frozen=True)
-class _Finding:
+class _BackupState:
     """The state of one backup, without regard to its chain. ``key`` is the fingerprint of the key that reads it."""
 
     flaw: ArchiveError | None = None
@@ -60,8 +60,8 @@ def survey(archive: Archive, contents: Contents, timeline: int | None = None) ->
 def survey_backups(archive: Archive, contents: Contents) -> Contents:
     """Like :func:`survey`, without the WAL."""
     with ThreadPoolExecutor(REQUESTS_AT_ONCE, "survey") as threads:
-        findings = threads.map(partial(_examine, archive), contents.backups)
-        found = dict(zip(contents.by_name, findings, strict=True))
+        states = threads.map(partial(_examine, archive), contents.backups)
+        found = dict(zip(contents.by_name, states, strict=True))
     flaws = {name: str(one.flaw) for name, one in found.items() if one.flaw}
     for backup in contents.backups:
         for name in (backup.name, backup.parent.name) if backup.parent else ():
@@ -84,7 +84,7 @@ def _denied(errors: Iterable[ArchiveError | None]) -> frozenset[str]:
     return frozenset(str(error) for error in errors if isinstance(error, Refused))
 
 
-def _examine(archive: Archive, backup: Backup) -> _Finding:
+def _examine(archive: Archive, backup: Backup) -> _BackupState:
     directory = f"{BackupName.parse(backup.name).directory}/"
     try:
         objects = {one.name.removeprefix(directory): one for one in archive.store.tree(directory.rstrip("/"))}
@@ -96,13 +96,13 @@ def _examine(archive: Archive, backup: Backup) -> _Finding:
         # The rules that move objects to another storage class leave small ones alone.
         deque(archive.store.read(max(parts, key=lambda part: part.size).name, 0, 1), maxlen=0)
     except (Damaged, Missing, Refused) as error:
-        return _Finding(flaw=error)
+        return _BackupState(flaw=error)
     passed, doubt = _read_proof(archive, backup) if proof.DOCUMENT in objects else (False, "")
     if backup.corrupt_pages:
         doubt = f"{backup.name} has corrupt pages: {', '.join(backup.corrupt_pages)}"
     recorded = damage.read(archive, backup.name, objects.values()) if damage.DOCUMENT in objects else ""
     lists_files = backup.version < 2 or "files_metadata.json" in objects
-    return _Finding(
+    return _BackupState(
         doubt=recorded or doubt,
         key=key,
         lists_files=lists_files,

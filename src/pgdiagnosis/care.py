@@ -26,7 +26,7 @@ SMALL_INDEX = 2**20
 
 
 class Advice(Struct, frozen=True):
-    """A finding and its fix. ``topic`` is one of: transaction IDs, sequences, slots, memory, vacuum, indexes."""
+    """A warning and its fix. ``topic`` is one of: transaction IDs, sequences, slots, memory, vacuum, indexes."""
 
     topic: str
     sentence: str
@@ -78,7 +78,7 @@ def on_statements(statements: Iterable[StatementRow]) -> Iterator[Advice]:
     for row in statements:
         if row.plan and (index := proposal(row.plan)):
             for fix in index.fixes(row.database):
-                sentence = f"A statement {index.finding}: {row.text[:200]}"
+                sentence = f"A statement {index.problem}: {row.text[:200]}"
                 found.setdefault((fix.database, fix.code), Advice("indexes", sentence, fix))
     yield from found.values()
 

@@ -61,7 +61,7 @@ class Proposal:
         return " and ".join(", ".join(index.keys) for index in self.indexes)
 
     @property
-    def finding(self) -> str:
+    def problem(self) -> str:
         if self.rows:
             goal = f"find about {number(self.rows)}"
         else:

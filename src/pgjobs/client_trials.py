@@ -60,7 +60,7 @@ Run = Callable[[Session], Awaitable[tuple[int, str, str]]]
 
 
 @dataclass(frozen=True)
-class Findings:
+class TrialResult:
     """Problems by parameter name. A value with one of the ``warnings`` applies nevertheless."""
 
     refused: Parameters
@@ -78,7 +78,7 @@ async def read_definitions(run: Run) -> dict[str, Definition]:
         raise NotTried("psql did not print the server's parameters") from None
 
 
-def judge_values(definitions: dict[str, Definition], changes: Parameters) -> Findings:
+def judge_values(definitions: dict[str, Definition], changes: Parameters) -> TrialResult:
     """Return what the definitions alone say about the new values."""
     refused, warnings = {}, {}
     for name, value in changes.items():
@@ -90,7 +90,7 @@ def judge_values(definitions: dict[str, Definition], changes: Parameters) -> Fin
             refused[name] = f"delays each login, and Patroni gives up after {LOGIN_TIMEOUT} seconds"
         elif adjustment := definition.adjustment(value):
             warnings[name] = adjustment
-    return Findings(refused, warnings)
+    return TrialResult(refused, warnings)
 
 
 def session_defaults(definitions: dict[str, Definition], changes: Parameters) -> Parameters:
@@ -103,7 +103,7 @@ def session_defaults(definitions: dict[str, Definition], changes: Parameters) ->
     }
 
 
-async def try_sessions(run: Run, defaults: Parameters, *, on_primary: bool) -> Findings:
+async def try_sessions(run: Run, defaults: Parameters, *, on_primary: bool) -> TrialResult:
     """Try the :func:`session_defaults` on one member. Raises NotTried.
 
     A startup option must name an existing object, such as a text search configuration. A default need not, and the
@@ -117,7 +117,7 @@ async def try_sessions(run: Run, defaults: Parameters, *, on_primary: bool) -> F
             warnings[name] = f"cannot be used in the database postgres: {complaint}"
         else:
             refused[name] = f"keeps clients from {work}: {complaint}{_unit_hint(name, defaults[name])}"
-    return Findings(refused, warnings)
+    return TrialResult(refused, warnings)
 
 
 def _unit_hint(name: str, value: str) -> str:

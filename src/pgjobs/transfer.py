@@ -103,7 +103,7 @@ class TransferResult(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CheckResult(msgspec.Struct, frozen=True):
-    """The findings of a check. Each obstacle includes its fix."""
+    """The result of a check. Each obstacle includes its fix."""
 
     obstacles: list[str]
     notes: list[str]

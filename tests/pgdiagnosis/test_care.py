@@ -1,4 +1,4 @@
-"""Advice on a real catalog: each printed fix runs, and removes its finding."""
+"""Advice on a real catalog: each printed fix runs, and removes its warning."""
 
 from __future__ import annotations
 

@@ -218,7 +218,7 @@ def test_a_clone_that_cannot_be_repaired_keeps_its_data_and_rejects_clients(pods
 
 @pytest.mark.cluster
 @pytest.mark.long
-def test_a_finding_is_published_after_the_api_server_has_missed_it(pods: Pods) -> None:
+def test_a_fault_is_published_after_the_api_server_has_missed_it(pods: Pods) -> None:
     pod = pods.make("unheard-0", 18)
     pod.start()
     wait("the pod leads", pod.is_primary, pod)

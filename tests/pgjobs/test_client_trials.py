@@ -8,7 +8,7 @@ import pytest
 from patroni.collections import CaseInsensitiveSet
 from patroni.postgresql.validator import transform_postgresql_parameter_value
 
-from pgjobs.client_trials import Findings, Session, judge_values, read_definitions, session_defaults, try_sessions
+from pgjobs.client_trials import Session, TrialResult, judge_values, read_definitions, session_defaults, try_sessions
 from pgjobs.trials import NotTried
 from tests.support.servers.server_pair import Pair, psql_on, running_pair
 
@@ -33,7 +33,7 @@ async def test_only_the_timeout_without_a_unit_is_refused(pair: Pair, name: str)
 
 async def test_a_serializable_default_fails_only_on_a_replica(pair: Pair) -> None:
     defaults = {"default_transaction_isolation": "serializable"}
-    assert await try_sessions(psql_on(pair.primary), defaults, on_primary=True) == Findings({}, {})
+    assert await try_sessions(psql_on(pair.primary), defaults, on_primary=True) == TrialResult({}, {})
     (problem,) = (await try_sessions(psql_on(pair.replica), defaults, on_primary=False)).refused.values()
     assert problem.startswith("keeps clients from reading on a replica: cannot use serializable mode in a hot standby")
 

@@ -2,6 +2,6 @@
 
 * ``measurements`` are what a pod records during a rehearsal.
 * ``steps`` turns the log into statements, and ``holds`` assigns the locks to them.
-* ``findings`` has the verdicts, and ``advice`` better ways to write a statement.
+* ``verdicts`` judges each statement, and ``advice`` better ways to write a statement.
 * ``scripts`` splits SQL into statements.
 """

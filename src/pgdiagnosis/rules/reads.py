@@ -79,7 +79,7 @@ def missing_index(suspect: Suspect) -> Cause | None:
         return suspect.cause(
             Kind.MISSING_INDEX,
             f"table {found.table.name} has no index on {found.keys}",
-            f"{where} {found.finding}",
+            f"{where} {found.problem}",
             *found.fixes(suspect.work.database),
         )
     return None

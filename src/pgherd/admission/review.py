@@ -16,8 +16,8 @@ from typing import Any
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import subject_of
-from pgherd.client.manifests.findings import Findings, findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import Validation, validate_object
 from pgherd.errors import ManifestError
 from pgherd.facts.deletion_protection import refusal_for
 from pgherd.plan.deletion.tear_down import unconfirmed
@@ -92,15 +92,15 @@ def _change(new: Mapping[str, Any], old: Mapping[str, Any], config: OperatorConf
         return Verdict()
     subject = subject_of(new, str(new["kind"]))
     found = _check(new, config, created=bool(old))
-    previous = _check(old, config, created=True) if old and found.faults else Findings()
+    previous = _check(old, config, created=True) if old and found.faults else Validation()
     faults = [fault for fault in found.faults if fault not in previous.faults]
     if faults:
         return Verdict(str(ManifestError(subject, faults)), 422, "Invalid")
     return Verdict(warnings=[str(fault) for fault in (*found.faults, *found.skipped, *found.warnings, *found.notes)])
 
 
-def _check(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: bool) -> Findings:
-    return findings(Document(obj, {}), config, created=created)
+def _check(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: bool) -> Validation:
+    return validate_object(Document(obj, {}), config, created=created)
 
 
 def _content(obj: Mapping[str, Any]) -> dict[str, Any]:

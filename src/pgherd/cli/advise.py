@@ -1,4 +1,4 @@
-"""``pgherd advise``: findings that can become incidents, each with its fix, and the largest tables."""
+"""``pgherd advise``: warnings about what can become an incident, each with its fix, and the largest tables."""
 
 from __future__ import annotations
 

@@ -20,8 +20,8 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import note, say
 from pgherd.client.manifests.apply import as_written, present_version, send
 from pgherd.client.manifests.files import files_of, objects
-from pgherd.client.manifests.findings import Findings, findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import Validation, validate_object
 from pgherd.client.objects import controller_id
 from pgherd.client.operations.windows import open_window_annotation
 from pgherd.client.session import Session
@@ -61,16 +61,16 @@ async def apply_file(session: Session, file: str, options: ApplyOptions, invocat
     wrong, nameless = False, False
     for one in contents:
         config = await _configuration(session, one.content)
-        findings = check(one.document, config)
-        if findings.faults or findings.skipped:
+        result = check(one.document, config)
+        if result.faults or result.skipped:
             stored = await _stored(session, one.content, invocation)
-            findings = findings if stored is None else _new(one.document, stored, config)
-        for fault in findings.warnings:
+            result = result if stored is None else _new(one.document, stored, config)
+        for fault in result.warnings:
             note(f"{one.place(fault)}: warning: {fault}", style="yellow")
-        for fault in (*findings.faults, *findings.skipped):
+        for fault in (*result.faults, *result.skipped):
             note(f"{one.place(fault)}: {fault}", style="red")
-        wrong = wrong or bool(findings.faults or findings.skipped)
-        nameless = nameless or any(map(_is_missing, findings.faults))
+        wrong = wrong or bool(result.faults or result.skipped)
+        nameless = nameless or any(map(_is_missing, result.faults))
     if nameless or (wrong and not options.anyway):
         raise PgherdError(
             f"{source}: nothing was sent. Fix the errors above{'' if nameless else ', or send it with --anyway'}"
@@ -86,18 +86,18 @@ async def apply_file(session: Session, file: str, options: ApplyOptions, invocat
         await _send(session, manifest, options)
 
 
-def check(document: Document, config: OperatorConfiguration | None = None) -> Findings:
+def check(document: Document, config: OperatorConfiguration | None = None) -> Validation:
     """Validate a document offline. For foreign kinds, check only that they can be sent."""
-    result = findings(document, config)
+    result = validate_object(document, config)
     if result.faults:
         return result
     obj = document.content
     try:
         resource = resource_of(str(obj["kind"]))
     except PgherdError as error:
-        return Findings((Fault("kind", str(error), "apply other kinds with kubectl"),))
+        return Validation((Fault("kind", str(error), "apply other kinds with kubectl"),))
     if obj["apiVersion"] != resource.api_version:
-        return Findings((Fault("apiVersion", "does not match the kind", f"write {resource.api_version}"),))
+        return Validation((Fault("apiVersion", "does not match the kind", f"write {resource.api_version}"),))
     return result
 
 
@@ -124,14 +124,14 @@ async def _stored(session: Session, obj: Mapping[str, Any], invocation: Invocati
     return await session.kube.find(POSTGRESQLS.whole().at(invocation.namespace_of(obj, session.namespace), name))
 
 
-def _new(document: Document, stored: Mapping[str, Any], config: OperatorConfiguration | None) -> Findings:
+def _new(document: Document, stored: Mapping[str, Any], config: OperatorConfiguration | None) -> Validation:
     """Validate a change to an existing cluster. Errors that it already has become warnings."""
-    found = findings(document, config, created=True)
-    before = findings(Document(stored, {}), config, created=True)
+    found = validate_object(document, config, created=True)
+    before = validate_object(Document(stored, {}), config, created=True)
     previous = (*before.faults, *before.skipped)
     known = tuple(fault for fault in (*found.faults, *found.skipped) if fault in previous)
     new, skipped = (tuple(fault for fault in one if fault not in previous) for one in (found.faults, found.skipped))
-    return Findings(new, (*known, *found.warnings), found.notes, skipped)
+    return Validation(new, (*known, *found.warnings), found.notes, skipped)
 
 
 def _complete(session: Session, obj: Mapping[str, Any], invocation: Invocation) -> dict[str, Any]:

@@ -18,9 +18,9 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.client.manifests.apply import send
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.new_manifest import Choices, new_manifest, owner_login
+from pgherd.client.manifests.validation import validate_object
 from pgherd.client.objects import at_path
 from pgherd.client.settings import readable
 from pgherd.errors import Fault, ManifestError, PgherdError
@@ -80,7 +80,7 @@ def _wants_protection() -> bool:
 def show(name: str, namespace: str, choices: Choices, config: OperatorConfiguration | None = None) -> dict[str, Any]:
     """Print and return the manifest. Raises ManifestError if it is invalid."""
     manifest = new_manifest(name, namespace, choices)
-    found = findings(Document(manifest, {}), config)
+    found = validate_object(Document(manifest, {}), config)
     if faults := [*found.faults, *found.skipped, *_unusable_names(manifest["spec"])]:
         raise ManifestError(f"postgresql {name}", faults)
     output.data(manifest, output.Format.YAML)

@@ -13,7 +13,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.manifests.apply import as_written
 from pgherd.client.manifests.files import postgresqls
-from pgherd.client.manifests.findings import findings
+from pgherd.client.manifests.validation import validate_object
 from pgherd.client.session import Session
 from pgherd.client.views.preview import ClusterPreview, Scenario, preview_cluster
 from pgherd.errors import Invalid, KubernetesError, ManifestError, PgherdError
@@ -100,7 +100,7 @@ def _manifests(files: Sequence[str], name: str) -> list[dict[str, Any]]:
         raise PgherdError(f"{', '.join(files)}: contains no postgresql {name}. Check the name and the file")
     faults = []
     for one in chosen:
-        found = findings(one.document, created=True)
+        found = validate_object(one.document, created=True)
         if found.faults:
             faults += [f"\n  {one.place(fault)}: {fault}" for fault in found.faults]
             # A misspelt field is only a warning, but it explains why another one is missing.

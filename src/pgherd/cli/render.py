@@ -15,8 +15,8 @@ import yaml
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.client.manifests.files import ObjectInFile, postgresqls
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.offline import all_manifests, offline_context, unseen
+from pgherd.client.manifests.validation import validate_object
 from pgherd.client.manifests.yaml_text import Dumper
 from pgherd.client.settings import of_option
 from pgherd.errors import PgherdError
@@ -42,7 +42,7 @@ def render(files: Sequence[str], config: str, form: str) -> None:
 
 
 def _is_sound(resource: ObjectInFile, config: OperatorConfiguration) -> bool:
-    result = findings(resource.document, config)
+    result = validate_object(resource.document, config)
     for fault in (*result.skipped, *result.warnings):
         _tell(f"{resource.place(fault)}: warning: {fault}")
     for fault in result.notes:

@@ -18,8 +18,8 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.plan import PlanOptions, show_one
 from pgherd.cli.polling import LONG_PAUSE, on_interrupt
 from pgherd.client.manifests.edit import ManifestEdit
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import validate_object
 from pgherd.client.objects import controller_id
 from pgherd.client.operations.requests import of_cluster
 from pgherd.client.session import Session
@@ -57,7 +57,7 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
         output.say(f"postgresql {session.namespace}/{name} already has these values")
         return
     config = await readable(session, controller_id(resource), name)
-    known, new = (findings(Document(one, {}), config, created=True).faults for one in (resource, desired))
+    known, new = (validate_object(Document(one, {}), config, created=True).faults for one in (resource, desired))
     if faults := [str(fault) for fault in new if fault not in known]:
         raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
     asks = await _preview(session, name, patch, dry_run=options.dry_run)

@@ -21,8 +21,8 @@ from typing import Any
 from pgherd.api.manifest.postgresql import subject_of
 from pgherd.cli.failures import FAILED
 from pgherd.client.manifests.files import ObjectInFile, files_of, objects
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.kinds import is_ours
+from pgherd.client.manifests.validation import validate_object
 from pgherd.client.settings import Settings, defaults, is_configuration, of_file, parse
 from pgherd.errors import Fault, ManifestError, PgherdError
 
@@ -34,7 +34,7 @@ class Severity(StrEnum):
 
 
 @dataclass(frozen=True)
-class Finding:
+class LocatedFault:
     """One error, warning or note about an object. ``line`` counts from 1."""
 
     file: str
@@ -48,7 +48,7 @@ class Finding:
 
     @property
     def facts(self) -> dict[str, Any]:
-        """The finding as plain data for JSON and YAML."""
+        """The fault as plain data for JSON and YAML."""
         fault = self.fault
         return {
             "file": self.file,
@@ -66,13 +66,13 @@ class Finding:
 class Report:
     """``checked`` and ``passed_over`` count objects."""
 
-    findings: tuple[Finding, ...]
+    faults: tuple[LocatedFault, ...]
     checked: int
     passed_over: int
     configuration: str
 
     def count(self, severity: Severity) -> int:
-        return sum(finding.severity is severity for finding in self.findings)
+        return sum(fault.severity is severity for fault in self.faults)
 
     @property
     def facts(self) -> dict[str, Any]:
@@ -85,20 +85,20 @@ class Report:
             "checked": self.checked,
             "passedOver": self.passed_over,
             "configuration": self.configuration,
-            "findings": [finding.facts for finding in self.findings],
+            "findings": [fault.facts for fault in self.faults],
         }
 
 
 def validate(paths: Sequence[str], config: str, form: str, *, strict: bool) -> int:
-    """Print the findings and return the exit code."""
+    """Print the faults and return the exit code."""
     report = examine(paths, config)
     if form in ("json", "yaml"):
         from pgherd.cli import output
 
         output.data(report.facts, output.Format(form))
     else:
-        for finding in report.findings:
-            sys.stdout.write(f"{finding}\n")
+        for fault in report.faults:
+            sys.stdout.write(f"{fault}\n")
         sys.stdout.write(_summary(report) + "\n")
     bad = report.count(Severity.ERROR) + (report.count(Severity.WARNING) if strict else 0)
     return FAILED if bad else 0
@@ -107,21 +107,21 @@ def validate(paths: Sequence[str], config: str, form: str, *, strict: bool) -> i
 def examine(paths: Sequence[str], config: str = "") -> Report:
     """Validate all objects of pgherd's kinds. Raises PgherdError if a file is unreadable or there are none."""
     manifests: list[ObjectInFile] = []
-    results: list[Finding] = []
+    results: list[LocatedFault] = []
     for file in files_of(paths):
         try:
             manifests += objects(file)
         except ManifestError as error:
-            results += [Finding(file, _line(fault), file, Severity.ERROR, fault) for fault in error.faults]
+            results += [LocatedFault(file, _line(fault), file, Severity.ERROR, fault) for fault in error.faults]
     settings = of_file(config) if config else _among(manifests)
     ours = [obj for obj in manifests if is_ours(obj.content) or not obj.kind or is_configuration(obj.content)]
     if not ours and not results:
         raise PgherdError(f"{', '.join(paths)}: nothing to check. To fix: name a file or directory with manifests")
     for obj in ours:
-        result = findings(obj.document, settings.config)
-        results += [_finding(obj, Severity.ERROR, fault) for fault in (*result.faults, *result.skipped)]
-        results += [_finding(obj, Severity.WARNING, fault) for fault in result.warnings]
-        results += [_finding(obj, Severity.NOTE, fault) for fault in result.notes]
+        result = validate_object(obj.document, settings.config)
+        results += [_located(obj, Severity.ERROR, fault) for fault in (*result.faults, *result.skipped)]
+        results += [_located(obj, Severity.WARNING, fault) for fault in result.warnings]
+        results += [_located(obj, Severity.NOTE, fault) for fault in result.notes]
     return Report(tuple(results), len(ours), len(manifests) - len(ours), settings.source)
 
 
@@ -136,9 +136,9 @@ def _among(manifests: Sequence[ObjectInFile]) -> Settings:
         return defaults(f"{there[0].source} has errors")
 
 
-def _finding(obj: ObjectInFile, severity: Severity, fault: Fault) -> Finding:
+def _located(obj: ObjectInFile, severity: Severity, fault: Fault) -> LocatedFault:
     subject = subject_of(obj.content, obj.kind or "object")
-    return Finding(obj.source, obj.document.line(fault.path), subject, severity, fault)
+    return LocatedFault(obj.source, obj.document.line(fault.path), subject, severity, fault)
 
 
 def _line(fault: Fault) -> int:

@@ -162,7 +162,7 @@ def _copy(tags: Iterable[Mapping[str, Any]]) -> ArchiveCopy | None:
 
 
 def _found(tag: Mapping[str, Any]) -> str:
-    """Return the time of a member's findings. Older images report only that of the newest backup."""
+    """Return the time of a member's report. Older images report only that of the newest backup."""
     return max(_text(tag, "found"), _text(tag, "backup"))
 
 

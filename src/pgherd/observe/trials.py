@@ -41,7 +41,7 @@ from pgherd.kube.execute import Command, Executed, execute
 from pgherd.kube.resources import PODS
 from pgherd.postgres.connection import Address, connect, fetch
 from pgjobs.access_rules import FIELD, without_pam
-from pgjobs.client_trials import Findings, Session, judge_values, read_definitions, session_defaults, try_sessions
+from pgjobs.client_trials import Session, TrialResult, judge_values, read_definitions, session_defaults, try_sessions
 from pgjobs.trials import NotTried, Parameters, Start, needs_trial, refused_parameters, refused_rules
 
 logger = logging.getLogger(__name__)
@@ -228,8 +228,8 @@ class _Attempt:
                 raise (_ReplicasDown if all(map(_is_known_down, replicas)) else NotTried)("no replica is healthy")
             self._note(await try_sessions(partial(self._log_in, replica), defaults, on_primary=False))
 
-    def _note(self, found: Findings) -> None:
-        """Keep the first finding about each parameter."""
+    def _note(self, found: TrialResult) -> None:
+        """Keep the first result for each parameter."""
         sessions, warnings = {**found.refused, **self.results.sessions}, {**found.warnings, **self.results.warnings}
         self.results = replace(self.results, sessions=sessions, warnings=warnings)
 

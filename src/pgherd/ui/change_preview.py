@@ -9,8 +9,8 @@ from typing import Any
 
 from pgherd.api.quantity import parse
 from pgherd.client.manifests.apply import as_written
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import documents
+from pgherd.client.manifests.validation import validate_object
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.objects import Object
 from pgherd.errors import ManifestError
@@ -63,7 +63,7 @@ def read(text: str, namespace: str, name: str) -> Draft:
     if len(manifests) != 1 or not isinstance(manifests[0].content, Mapping):
         return Draft(text, None, (Message(1, "write one manifest of the kind postgresql", stops=True),))
     document = manifests[0]
-    result = findings(document)
+    result = validate_object(document)
     messages = [
         Message(document.line(fault.path), str(fault), stops=True, instead=fault.intended_key)
         for fault in result.faults

@@ -1,6 +1,6 @@
 """Finds obstacles to an upgrade, each with a fix.
 
-These checks do not change the running server. :mod:`checks` adds the findings of ``pg_upgrade --check`` verbatim.
+These checks do not change the running server. :mod:`checks` adds the obstacles from ``pg_upgrade --check`` verbatim.
 """
 
 from __future__ import annotations

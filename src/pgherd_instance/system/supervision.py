@@ -28,8 +28,8 @@ def next_run_file(directory: Path) -> Path:
     return directory.with_suffix(".next")
 
 
-def unpublished_findings(patroni_yml: Path) -> Path:
-    """Return the file that exists while the pod's annotations may lack a finding of a job."""
+def unpublished_faults(patroni_yml: Path) -> Path:
+    """Return the file that exists while the pod's annotations may lack a fault that a job has found."""
     return patroni_yml.with_name("findings") / "unpublished"
 
 

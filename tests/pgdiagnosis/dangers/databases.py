@@ -38,7 +38,7 @@ class Database:
             return msgspec.convert(connection.execute(query.encode()).fetchall()[0][0], kind)
 
     def fix(self, advice: Callable[[], Sequence[Advice]]) -> Sequence[Advice]:
-        """Run each printed fix, and check that no finding remains. Returns the advice from before."""
+        """Run each printed fix, and check that no warning remains. Returns the advice from before."""
         found = advice()
         for one in found:
             assert one.fix.code, one

@@ -10,8 +10,8 @@ from pgherd.api import default_configuration, overridden, parse_postgresql
 from pgherd.api.manifest.checks import check_postgresql, name_faults
 from pgherd.api.manifest.names import name_of_copy, new_name_faults, usable_name
 from pgherd.api.manifest.unknown_keys import unknown_keys
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import validate_object
 from pgherd.errors import ManifestError
 from tests.pgherd.api.manifests import full, minimal
 
@@ -138,7 +138,7 @@ def test_a_new_cluster_has_one_source() -> None:
 def test_a_section_that_is_enabled_by_its_presence_cannot_be_switched_off(
     spec: dict[str, Any], path: str | None
 ) -> None:
-    found = findings(Document(minimal(numberOfInstances=1, **spec), {}), CONFIG)
+    found = validate_object(Document(minimal(numberOfInstances=1, **spec), {}), CONFIG)
     assert [fault.path for fault in found.faults] == ([path] if path else [])
     assert len([fault for fault in (*found.faults, *found.warnings) if fault.path.endswith(".enabled")]) == 1
 

@@ -8,8 +8,8 @@ import pytest
 
 from pgherd.api import default_configuration, overridden
 from pgherd.api.configuration.checks import unusable_options
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import validate_object
 
 
 def test_the_defaults_work() -> None:
@@ -55,7 +55,9 @@ def test_both_forms_of_the_configuration_are_checked() -> None:
     config_map = {"kind": "ConfigMap", "data": section | {"toleration": "database:key"}}
     faults = []
     for version, body in (("acid.zalan.do/v1", custom), ("v1", config_map)):
-        found = findings(Document({"apiVersion": version, "metadata": {"name": "postgres-operator"}, **body}, {}))
+        found = validate_object(
+            Document({"apiVersion": version, "metadata": {"name": "postgres-operator"}, **body}, {})
+        )
         faults.append([fault.path for fault in found.faults])
     assert faults == [
         ["configuration.kubernetes.secret_name_template"],

@@ -13,10 +13,10 @@ import yaml
 from pgherd.cli.create import choose, create, show
 from pgherd.client.manifests.apply import send
 from pgherd.client.manifests.assignments import patch_of
-from pgherd.client.manifests.findings import Findings, findings
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.new_manifest import Choices, new_manifest
 from pgherd.client.manifests.recommended import missing, with_recommended
+from pgherd.client.manifests.validation import Validation, validate_object
 from pgherd.client.views.care import on_settings
 from pgherd.errors import ManifestError, PgherdError
 from pgherd.facts.merge_patch import merged
@@ -44,7 +44,7 @@ def test_new_manifests_lack_only_the_protection_and_cause_no_warnings() -> None:
     named = (new_manifest(name, "", Choices(members=1)) for name in ("shop", "acid-1", "a-pg-b", "a-b-c"))
     for manifest in (read("first"), yaml.safe_load(example("default")), *named):
         assert [one.fields for one in missing(manifest["spec"])] == [{"deletionProtection": True}]
-        assert findings(Document(manifest, {})) == Findings()
+        assert validate_object(Document(manifest, {})) == Validation()
 
 
 @pytest.mark.parametrize(

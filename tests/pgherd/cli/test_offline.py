@@ -122,7 +122,7 @@ def test_every_annotated_example_is_valid() -> None:
 
 
 @pytest.mark.parametrize("name", ["pooler", "complete"])
-def test_examples_have_no_findings(name: str) -> None:
+def test_examples_have_no_faults(name: str) -> None:
     report = json.loads(done("validate", "-f", ROOT / f"examples/{name}.yaml", "-o", "json"))
     assert (report["checked"], report["findings"]) == (1, [])
 

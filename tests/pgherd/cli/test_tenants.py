@@ -21,7 +21,7 @@ VALID = database_request("wiki/main", "default/acid-demo")
 
 
 @pytest.mark.parametrize(
-    ("manifest", "findings"),
+    ("manifest", "faults"),
     [
         (VALID, []),
         (VALID | {"apiVersion": "other.example/v1", "spec": {}}, []),
@@ -34,10 +34,10 @@ VALID = database_request("wiki/main", "default/acid-demo")
         (database_request("pg/main", "a/b"), ["warning metadata.name"]),
     ],
 )
-def test_validate(manifest: dict[str, Any], findings: list[str], tmp_path: Path) -> None:
+def test_validate(manifest: dict[str, Any], faults: list[str], tmp_path: Path) -> None:
     file = tmp_path / "chart.yaml"
     file.write_text(f"{json.dumps(VALID)}\n---\n{json.dumps(manifest)}")
-    assert [f"{one.severity} {one.fault.path}" for one in examine([str(file)]).findings] == findings
+    assert [f"{one.severity} {one.fault.path}" for one in examine([str(file)]).faults] == faults
 
 
 def test_explain() -> None:

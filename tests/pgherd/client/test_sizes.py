@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 import yaml
 
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document, documents
 from pgherd.client.manifests.sizes import OBJECT
+from pgherd.client.manifests.validation import validate_object
 from pgherd.errors import ManifestError
 
 MINIMAL = Path(__file__).parents[3] / "examples/minimal.yaml"
@@ -65,6 +65,6 @@ def test_comments_and_lists_do_not_count() -> None:
 )
 def test_an_object_that_is_too_large_is_a_fault(obj: dict[str, Any], path: str) -> None:
     """This includes the webhook, which does not get the text."""
-    (fault, *_) = findings(Document(obj, {})).faults
+    (fault, *_) = validate_object(Document(obj, {})).faults
     assert fault.path == path
     assert fault.problem.startswith("is too large: ")

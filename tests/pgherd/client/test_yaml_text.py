@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from pgherd.client.manifests.files import objects, read_text
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import documents
+from pgherd.client.manifests.validation import validate_object
 from pgherd.client.manifests.yaml_text import dump, load
 from pgherd.errors import ManifestError
 
@@ -43,7 +43,7 @@ def test_keys_are_text(text: str, key: str) -> None:
 def test_a_key_that_is_converted_to_another_string_is_a_warning() -> None:
     text = "apiVersion: acid.zalan.do/v1\nkind: postgresql\nmetadata: {name: acid-a}\nspec:\n  users:\n    no: []\n"
     (document,) = documents(text, "file")
-    (warning,) = [warning for warning in findings(document).warnings if warning.path == "spec.users.false"]
+    (warning,) = [warning for warning in validate_object(document).warnings if warning.path == "spec.users.false"]
     assert (document.line(warning.path), warning.fix) == (6, 'write "no" in quotes if you mean this text')
 
 

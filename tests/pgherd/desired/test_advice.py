@@ -10,8 +10,8 @@ import pytest
 from pgherd.api import default_configuration, overridden, parse_configmap, parse_postgresql
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.checks import check_postgresql
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import validate_object
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.context import Credential
 from pgherd.facts.named_objects import InfrastructureRole
@@ -24,7 +24,7 @@ CONFIG = overridden(default_configuration(), {"teams_api.enable_teams_api": Fals
 
 def warnings(document: dict[str, Any], config: OperatorConfiguration) -> list[tuple[str, str]]:
     """Return the path and message of each warning of ``pgherd validate``."""
-    result = findings(Document(document, {}), config)
+    result = validate_object(Document(document, {}), config)
     assert result.faults == ()
     return [(fault.path, str(fault)) for fault in (*result.skipped, *result.warnings)]
 
@@ -168,7 +168,7 @@ def test_a_password_with_a_line_end_is_named_without_the_password() -> None:
 )
 def test_names_that_are_too_long_for_poolers(length: int, spec: dict[str, Any], longest: int | None) -> None:
     document = Document(minimal(**spec) | {"metadata": {"name": "a" * length}}, {})
-    sentences = [str(fault) for fault in findings(document, CONFIG, created=True).warnings]
+    sentences = [str(fault) for fault in validate_object(document, CONFIG, created=True).warnings]
     assert len(sentences) == (longest is not None)
     assert all(text.endswith(f"use at most {longest} characters in a new cluster") for text in sentences)
 

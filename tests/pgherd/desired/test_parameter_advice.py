@@ -6,8 +6,8 @@ import pytest
 from patroni.config import Config
 from patroni.postgresql.config import ConfigHandler
 
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import validate_object
 from pgherd.desired.advice.parameters import LEAST, SET_BY_PATRONI
 from pgherd_instance.patroni.features.short_lock import with_short_lock
 from tests.pgherd.desired.contexts import manifest
@@ -76,7 +76,7 @@ def test_each_timeout_that_patroni_shortens_is_reported(settings: dict[str, int]
     before = {"ttl": 30, "loop_wait": 10, "retry_timeout": 10} | given
     after = dict(before)
     with_short_lock(Config._validate_and_adjust_timeouts, Config.__new__(Config), after)
-    result = findings(Document(manifest(patroni=settings), {}))
+    result = validate_object(Document(manifest(patroni=settings), {}))
     found = " ".join(map(str, result.warnings))
     assert bool(found) == (after != before), found
     for key, value in after.items():
@@ -86,5 +86,5 @@ def test_each_timeout_that_patroni_shortens_is_reported(settings: dict[str, int]
 
 def test_slots_that_patroni_leaves_out() -> None:
     slots = {"my-slot": {"type": "physical"}, "logical": {"type": "logical"}, "good": {"type": "physical"}}
-    skipped = findings(Document(manifest(patroni={"slots": slots}), {})).skipped
+    skipped = validate_object(Document(manifest(patroni={"slots": slots}), {})).skipped
     assert {fault.path for fault in skipped} == {"spec.patroni.slots.my-slot", "spec.patroni.slots.logical"}

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import validate_object
 from pgherd.errors import ManifestError
 from pgherd.planning.passes import require_usable
 from tests.pgherd.desired.contexts import configuration, manifest
@@ -41,7 +41,7 @@ def spec(parameters: dict[str, str], **others: Any) -> dict[str, Any]:
 )
 def test_a_value_that_breaks_a_new_cluster_is_a_fault(parameters: dict[str, str], names: list[str]) -> None:
     document = manifest(**spec(parameters))
-    assert [fault.path for fault in findings(Document(document, {})).faults] == [PATH + name for name in names]
+    assert [fault.path for fault in validate_object(Document(document, {})).faults] == [PATH + name for name in names]
     if names:
         with pytest.raises(ManifestError, match=names[0]):
             require_usable(parse_postgresql(document), configuration(), created=False)
@@ -59,16 +59,16 @@ def test_a_value_that_breaks_a_new_cluster_is_a_fault(parameters: dict[str, str]
 )
 def test_an_unknown_time_zone_is_a_warning(zone: str, fix: str | None) -> None:
     """The image may know a newer one. A running cluster asks its primary."""
-    found = findings(Document(manifest(**spec({"TimeZone": zone})), {}))
+    found = validate_object(Document(manifest(**spec({"TimeZone": zone})), {}))
     assert [fault.fix for fault in found.warnings] == ([fix] if fix else [])
     assert found.faults == ()
 
 
 def test_segments_of_another_size_and_huge_pages_count() -> None:
     large = spec({"max_wal_size": "100MB"}, patroni={"initdb": {"wal-segsize": "64"}})
-    assert findings(Document(manifest(**large), {})).faults[0].fix == "write at least 128MB"
+    assert validate_object(Document(manifest(**large), {})).faults[0].fix == "write at least 128MB"
     pages = {"limits": {"memory": "512Mi", "hugepages-2Mi": "2Gi"}}
-    assert not findings(Document(manifest(**spec({"shared_buffers": "2GB"}) | {"resources": pages}), {})).faults
+    assert not validate_object(Document(manifest(**spec({"shared_buffers": "2GB"}) | {"resources": pages}), {})).faults
 
 
 @pytest.mark.parametrize(

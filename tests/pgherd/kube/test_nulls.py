@@ -10,8 +10,8 @@ import pytest
 
 from pgherd.api.crd import crds
 from pgherd.client.manifests.apply import send
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import validate_object
 from pgherd.controllers.registration import register
 from pgherd.errors import PgherdError
 from pgherd.kube.client import Kube
@@ -83,11 +83,11 @@ async def test_a_null_that_is_valid_can_be_applied(kube: Kube, name: str) -> Non
     await register(kube, crds())
     metadata = {**METADATA, "namespace": await new_namespace(kube)}
     manifest = {**ACID, **OBJECTS.get(name, full()), "metadata": metadata}
-    known = findings(Document(manifest, {})).faults
+    known = validate_object(Document(manifest, {})).faults
     valid = [
         (path, changed)
         for path in paths(manifest)
-        if set(findings(Document(changed := with_null(manifest, path), {})).faults) <= set(known)
+        if set(validate_object(Document(changed := with_null(manifest, path), {})).faults) <= set(known)
     ]
     assert valid
     refused = {("new", path): await refusal(kube, changed) for path, changed in valid}
@@ -100,7 +100,7 @@ def test_validation_warns_of_a_null_that_other_programs_would_send() -> None:
     manifest = {**ACID, **OBJECTS["cluster"], "metadata": METADATA}
 
     def warned(*path: str) -> list[str]:
-        warnings = findings(Document(with_null(manifest, path), {})).warnings
+        warnings = validate_object(Document(with_null(manifest, path), {})).warnings
         return [warning.path for warning in warnings if "server-side" in warning.problem]
 
     assert warned("spec", "postgresql", "parameters") == ["spec.postgresql.parameters"]

@@ -10,8 +10,8 @@ import pytest
 from pgherd.api import quantity
 from pgherd.api.duration import parse_duration
 from pgherd.api.manifest import size
-from pgherd.client.manifests.findings import Findings, findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import Validation, validate_object
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.databases.removal import named_roles
 from pgherd.desired.patroni.server_parameters import parameter_fault
@@ -23,8 +23,8 @@ from tests.pgherd.desired.contexts import manifest
 from tests.pgherd.plan.worlds import LEADER, make_cluster, plan
 
 
-def validated(**spec: Any) -> Findings:
-    return findings(Document(manifest(**spec), {}))
+def validated(**spec: Any) -> Validation:
+    return validate_object(Document(manifest(**spec), {}))
 
 
 def iterations(number: int) -> dict[str, Any]:

@@ -23,7 +23,7 @@ from tests.support.kube.api_client import Api, ApiRefusal
 TABLE = "CREATE TABLE audits (mark text PRIMARY KEY)"
 """The cluster's first database must have it."""
 ROW_ARRIVES_WITHIN = 3.0
-"""Seconds. A slow machine causes a finding, so callers repeat the audit."""
+"""Seconds. A slow machine can look like a fault, so callers repeat the audit."""
 FLAGS = {"superuser": "rolsuper", "createdb": "rolcreatedb", "createrole": "rolcreaterole", "bypassrls": "rolbypassrls"}
 PROTECTING = ("archive_command", "fsync", "full_page_writes", "synchronous_commit", "synchronous_standby_names")
 ERRORS_IN_FILES = """
@@ -50,7 +50,7 @@ class Auditor:
     standby: str = ""
     archive: Path | None = None
 
-    def finding(self) -> str:
+    def find_fault(self) -> str:
         """Return the first difference, or '' if there is none. Whatever cannot be read is one."""
         spec = self._spec(self.name)
         inside = (self._roles, self._databases, self._slots)

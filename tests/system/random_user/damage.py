@@ -61,7 +61,7 @@ class Damage:
     def run(self, team: Team) -> None:
         with self.harm(team):
             # Patroni undoes some damage in its next cycle, which can be before the auditor sees it.
-            team.transcript.add(f"the auditor finds: {team.auditor.finding() or 'nothing'}")
+            team.transcript.add(f"the auditor finds: {team.auditor.find_fault() or 'nothing'}")
             team.transcript.add(verdict(team, self.subject))
 
 
@@ -278,7 +278,7 @@ def _seen_before_the_repair(team: Team) -> Iterator[None]:
     try:
         yield
         with contextlib.suppress(AssertionError):  # the Lease must not expire
-            team.transcript.add(f"the auditor finds: {eventually(team.auditor.finding, 'it is damaged', 4)}")
+            team.transcript.add(f"the auditor finds: {eventually(team.auditor.find_fault, 'it is damaged', 4)}")
     finally:
         signal_all(operator, signal.SIGCONT)
 
@@ -319,7 +319,7 @@ def deleted_wal(team: Team) -> Iterator[None]:
 def wrong_port(team: Team) -> Iterator[None]:
     team.standby.change(standby={"standby_port": "5499"})
     try:
-        eventually(team.auditor.finding, "the standby uses the new port")
+        eventually(team.auditor.find_fault, "the standby uses the new port")
         yield
     finally:
         team.standby.change(standby={"standby_port": None})

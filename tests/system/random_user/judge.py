@@ -1,4 +1,4 @@
-"""Compares the status with the auditor's findings.
+"""Compares the status with the faults that the auditor finds.
 
 Invariant: within two minutes, damage is repaired, or the status names it. Without damage, the status is good.
 """
@@ -42,8 +42,10 @@ def _complaints_of(team: Team) -> list[str]:
 def wait_until_sound(team: Team) -> None:
     """Require that the auditor finds nothing, and that the status agrees."""
     deadline = time.monotonic() + PATIENCE
-    while (said := _complaints_of(team)) or team.auditor.finding():
-        assert time.monotonic() < deadline, f"the auditor finds: {team.auditor.finding() or 'nothing'}; status: {said}"
+    while (said := _complaints_of(team)) or team.auditor.find_fault():
+        assert time.monotonic() < deadline, (
+            f"the auditor finds: {team.auditor.find_fault() or 'nothing'}; status: {said}"
+        )
         time.sleep(PAUSE)
 
 
@@ -57,7 +59,7 @@ def verdict(team: Team, subject: str) -> str:
         named = [one for one in said if re.search(subject, one) and not one.startswith(("Progressing", "Reconciling"))]
         if named:
             return f"named after {waited:.0f} s: {named[0]}"
-        if not (finding := team.auditor.finding()):
+        if not (fault := team.auditor.find_fault()):
             return f"repaired after {waited:.0f} s"
-        assert waited < NOTICED_WITHIN, f"the status does not name this: {finding}; it says: {said or 'all is well'}"
+        assert waited < NOTICED_WITHIN, f"the status does not name this: {fault}; it says: {said or 'all is well'}"
         time.sleep(PAUSE)

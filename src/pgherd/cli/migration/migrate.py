@@ -239,15 +239,15 @@ class _GuardedRun:
         return status
 
     async def _ask(self, kind: str = POLL, *, succeeded: bool = False) -> None:
-        """Send a request to the guard, and print its new findings. Raises PgherdError if the migration must stop."""
+        """Send a request to the guard, and print its new warnings. Raises PgherdError if the migration must stop."""
         arguments = GuardArguments(message=self._message, replicas=self._replicas, succeeded=succeeded)
         answer = await self._guard.ask(Request.of(kind, arguments))
         status = msgspec.convert(answer, GuardStatus)
         new_stalls = status.stalls[len(self._guard_status.stalls) :]
         new_notes = status.notes[len(self._guard_status.notes) :]
         self._guard_status = status
-        for finding in (*new_stalls, *new_notes):
-            output.note(f"pgherd: {finding}", style="yellow")
+        for warning in (*new_stalls, *new_notes):
+            output.note(f"pgherd: {warning}", style="yellow")
         if self._stop_reason and kind != FINISH:
             raise PgherdError(f"the migration was stopped, because {self._stop_reason}")
 

@@ -16,9 +16,9 @@ from datetime import UTC, datetime, timedelta
 
 import msgspec
 
-from pgdiagnosis.migration.findings import Finding, Lock, Verdict, findings
 from pgdiagnosis.migration.holds import ROWS
 from pgdiagnosis.migration.measurements import Measurements, Record
+from pgdiagnosis.migration.verdicts import JudgedStatement, Lock, Verdict, judge_statements
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.cli import output
 from pgherd.cli.clone import NewClone, create_clone, plan_clone
@@ -63,7 +63,7 @@ class Rehearsal(msgspec.Struct, frozen=True, rename="camel"):
 
     status: int
     max_wait: float
-    statements: list[Finding]
+    statements: list[JudgedStatement]
     not_seen: tuple[str, ...]
 
 
@@ -128,7 +128,9 @@ async def _measure(session: Session, clone: str, settings: MigrationSettings, to
         measured = msgspec.convert(stopped, Measurements, str_keys=True)
         records = await _records(observer)
     unseen = measured.unseen if measured.opaque is not None else (*measured.unseen, OLDER_IMAGE)
-    return Rehearsal(running.result(), settings.max_wait, findings(records, measured, settings.max_wait), unseen)
+    return Rehearsal(
+        running.result(), settings.max_wait, judge_statements(records, measured, settings.max_wait), unseen
+    )
 
 
 async def _records(observer: Conversation) -> list[Record]:
@@ -155,18 +157,18 @@ def _print(rehearsal: Rehearsal, *, everything: bool) -> None:
     output.say(_summary(rehearsal.statements))
 
 
-def _details(finding: Finding) -> Iterator[str]:
-    if finding.calls > 1:
-        yield f"in {finding.calls:,} calls"
-    yield from map(_describe_lock, finding.locks)
-    yield from (f"rewrites {table}" for table in finding.rewrites)
-    yield from (f"scans {table}" for table in finding.scans)
-    if max(finding.wal, finding.disk) >= 2**20:
-        yield f"{readable(finding.wal)} of WAL, {readable(finding.disk)} of extra disk"
-    if finding.error:
-        yield f"error: {finding.error}"
-    if finding.advice:
-        yield f"advice: {finding.advice}"
+def _details(judged: JudgedStatement) -> Iterator[str]:
+    if judged.calls > 1:
+        yield f"in {judged.calls:,} calls"
+    yield from map(_describe_lock, judged.locks)
+    yield from (f"rewrites {table}" for table in judged.rewrites)
+    yield from (f"scans {table}" for table in judged.scans)
+    if max(judged.wal, judged.disk) >= 2**20:
+        yield f"{readable(judged.wal)} of WAL, {readable(judged.disk)} of extra disk"
+    if judged.error:
+        yield f"error: {judged.error}"
+    if judged.advice:
+        yield f"advice: {judged.advice}"
 
 
 def _describe_lock(lock: Lock) -> str:
@@ -176,7 +178,7 @@ def _describe_lock(lock: Lock) -> str:
     return f"blocks {lock.blocks} on {lock.table} for {lock.seconds:.2f} s ({lock.mode})"
 
 
-def _summary(statements: Sequence[Finding]) -> str:
+def _summary(statements: Sequence[JudgedStatement]) -> str:
     counts = Counter[Verdict]()
     for one in statements:
         counts[one.verdict] += one.calls

@@ -34,7 +34,7 @@ class Move:
         self._said = said
 
     async def check(self, url: Secret | None) -> queries.Checked:
-        """Print the findings on what the options would start or change. Raises PgherdError if there are obstacles."""
+        """Check what the options would start or change. Raises PgherdError if there are obstacles."""
         state = self._state
         if url is not None:
             self._require_no_cleanup()

@@ -21,8 +21,8 @@ from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.cli.transfer import differences
 from pgherd.cli.transfer.options import TransferOptions, require_no_obstacles
 from pgherd.client.manifests.apply import as_new, send
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import validate_object
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.session import Session
 from pgherd.client.settings import readable
@@ -92,17 +92,17 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     if is_standby:
         sys.stdout.write(await _standby_steps(session, name, options.url, source))
         return None
-    moved = source.findings.databases
-    obstacles, notes, _ = applications.review(apps if moved else (), route(moved), name, source.findings.staying)
+    moved = source.result.databases
+    obstacles, notes, _ = applications.review(apps if moved else (), route(moved), name, source.result.staying)
     if not source.no_standby and str(source.major) in STABLE:
         notes.append("physical replication is possible too: --method standby prints the steps")
-    require_no_obstacles(name, options, [*source.findings.obstacles, *obstacles], [*source.findings.notes, *notes])
+    require_no_obstacles(name, options, [*source.result.obstacles, *obstacles], [*source.result.notes, *notes])
     manifest = _for_import(name, source, way_back=_may_go_back(options))
     await _require_valid(session, manifest)
     output.say(f"{name} does not exist, so the import creates it:")
     sys.stdout.write(dump(manifest))
     if options.mode == "check":
-        differences.print_all(source.findings.differences or (), request.accepted or (), "add {} to the command")
+        differences.print_all(source.result.differences or (), request.accepted or (), "add {} to the command")
         output.say("no obstacles at the source; its extensions and locales are checked when the cluster exists")
         return None
     question = f"Create {session.namespace}/{name} on {session.server}, and start the import?"
@@ -110,7 +110,7 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     await send(session.kube, as_new({**manifest, "metadata": {"name": name, "namespace": session.namespace}}))
     with on_interrupt(f"{name} starts without this command; repeat the command to start the import"):
         await report_until(session, name, partial(is_ready, session, name))
-    return [*source.findings.notes, *notes]
+    return [*source.result.notes, *notes]
 
 
 def _may_go_back(options: TransferOptions) -> bool:
@@ -120,7 +120,7 @@ def _may_go_back(options: TransferOptions) -> bool:
 
 
 async def _require_valid(session: Session, manifest: Mapping[str, Any]) -> None:
-    if faults := findings(Document(manifest, {}), await readable(session)).faults:
+    if faults := validate_object(Document(manifest, {}), await readable(session)).faults:
         raise PgherdError(f"cannot create the cluster: {faults[0]}")
 
 
@@ -129,7 +129,7 @@ def _for_import(name: str, source: survey.Survey, *, way_back: bool) -> dict[str
     is_kept = str(source.major) in (*STABLE, *PREVIEW_VERSIONS)
     if not is_kept and source.major > int(STABLE[-1]):
         raise PgherdError(f"the source runs PostgreSQL {source.major}. To fix: use a newer release of pgherd")
-    count = len(source.findings.databases)
+    count = len(source.result.databases)
     # One worker and one slot per database, two for the copies, and room for the launcher, extensions and replicas.
     needed = {"max_logical_replication_workers": (count + 2, 4), "max_worker_processes": (count + 6, 8)}
     needed |= dict.fromkeys(("max_replication_slots", "max_wal_senders"), (count + 6, 10))
@@ -139,7 +139,7 @@ def _for_import(name: str, source: survey.Survey, *, way_back: bool) -> dict[str
     parameters = {key: str(value) for key, (value, default) in needed.items() if value > default}
     if source.takes_turns and int(version) < 16:
         parameters["wal_retrieve_retry_interval"] = "500ms"  # each subscription waits this long for its turn
-    size = sum(source.sizes.get(database, 0) for database in source.findings.databases)
+    size = sum(source.sizes.get(database, 0) for database in source.result.databases)
     return _manifest(name, version, size, parameters | ({"wal_level": "logical"} if way_back else {}))
 
 

@@ -49,21 +49,21 @@ class Checked:
 async def check(
     session: Session, state: State, section: Section, url: Secret, options: TransferOptions, said: Collection[str]
 ) -> Checked:
-    """Print the findings, except those that were ``said``. Raises PgherdError if there are obstacles."""
+    """Print the obstacles and notes, except those that were ``said``. Raises PgherdError if there are obstacles."""
     apps = await applications.secrets_of(session, state.name, options.app_secrets)
     apps = [one for one in apps if one.metadata.name not in options.released_secrets]
     request = request_for(state.direction, state.request.id, section)
     request = msgspec.structs.replace(request, stage=Stage.FOLLOW)
     arguments = arguments_of(request, session.namespace, state.name, url, apps)
-    findings = earlier_reports.check_result(await _submit(session, state, CHECK_TRANSFER, arguments, CHECKED_WITHIN))
-    route = redirect.Route.of(state.direction, session.namespace, state.name, url, findings.databases)
-    found = applications.review(apps if route.databases else (), route, state.name, findings.staying)
-    notes = [*findings.notes, *found.notes, *([NOT_COMPARED] if findings.differences is None else [])]
-    obstacles = [*findings.obstacles, *found.obstacles]
+    result = earlier_reports.check_result(await _submit(session, state, CHECK_TRANSFER, arguments, CHECKED_WITHIN))
+    route = redirect.Route.of(state.direction, session.namespace, state.name, url, result.databases)
+    found = applications.review(apps if route.databases else (), route, state.name, result.staying)
+    notes = [*result.notes, *found.notes, *([NOT_COMPARED] if result.differences is None else [])]
+    obstacles = [*result.obstacles, *found.obstacles]
     require_no_obstacles(state.name, options, obstacles, [note for note in notes if note not in said])
     if options.mode == "check":
-        differences.print_all(findings.differences or (), request.accepted or (), "add {} to the command")
-    return Checked(dict(findings.logins), found.secrets)
+        differences.print_all(result.differences or (), request.accepted or (), "add {} to the command")
+    return Checked(dict(result.logins), found.secrets)
 
 
 async def has_unknown_database(session: Session, state: State) -> bool:

@@ -21,10 +21,10 @@ TTL = 20
 
 @dataclass(frozen=True)
 class Recommendation:
-    """``fields`` maps paths below ``spec`` to values. ``finding`` says what happens without them."""
+    """``fields`` maps paths below ``spec`` to values. ``risk`` says what happens without them."""
 
     fields: Mapping[str, bool | int | str]
-    finding: str
+    risk: str
     cost: str
     suits: Callable[[Spec], bool] = lambda _: True
     needs_consent: bool = False

@@ -35,7 +35,7 @@ TOPICS = ("transaction IDs", "sequences", "slots", "memory", "vacuum", "indexes"
 
 @dataclass
 class Care:
-    """Advice, the largest tables, and what could not be read. ``recommended`` offers settings, and is no finding."""
+    """Advice, the largest tables, and what could not be read. ``recommended`` offers settings, and is no warning."""
 
     advice: list[Advice] = field(default_factory=list)
     tables: list[catalog.TableSize] = field(default_factory=list)
@@ -84,7 +84,7 @@ def on_settings(name: str, spec: Mapping[str, Any]) -> Iterator[Advice]:
     """Offer the recommended settings that a cluster lacks, each with its cost."""
     for one in missing(spec):
         assignments = " ".join(f"{path}={'true' if value is True else value}" for path, value in one.fields.items())
-        yield Advice("recommended", one.finding, named(set_field(assignments, one.cost), name))
+        yield Advice("recommended", one.risk, named(set_field(assignments, one.cost), name))
 
 
 async def _inherited(session: Session, resource: Object) -> dict[str, bool]:
@@ -96,14 +96,14 @@ async def _inherited(session: Session, resource: Object) -> dict[str, bool]:
     return {"enableServerCertificate": True} if settings.config.enable_server_certificates else {}
 
 
-async def _add(found: Care, subject: str, findings: AsyncIterator[Advice | str]) -> None:
-    """Add the findings up to the first error. A string says what was not read."""
+async def _add(found: Care, subject: str, advice: AsyncIterator[Advice | str]) -> None:
+    """Add the advice up to the first error. A string says what was not read."""
     try:
-        async for finding in findings:
-            if isinstance(finding, Advice):
-                found.advice.append(finding)
+        async for one in advice:
+            if isinstance(one, Advice):
+                found.advice.append(one)
             else:
-                found.unseen.append(finding)
+                found.unseen.append(one)
     except PgherdError as error:
         found.unseen.append(f"{subject}: {error}")
 

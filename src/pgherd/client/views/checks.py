@@ -16,7 +16,7 @@ class CheckState(StrEnum):
 
 @dataclass(frozen=True)
 class Check:
-    """A check's state and finding, and the fix if the state is not ok."""
+    """A check's state and result, and the fix if the state is not ok."""
 
     title: str
     state: CheckState

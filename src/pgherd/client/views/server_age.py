@@ -55,12 +55,12 @@ def on_age(versions: Mapping[str, ServerVersion], today: date | None = None) -> 
     advice = []
     for version, names in sorted(members.items()):
         place = f" on {', '.join(names)}" if len(members) > 1 else ""
-        for finding, fix in _findings(version, today or datetime.now(UTC).date()):
-            advice.append(Advice(TOPIC, f"PostgreSQL {version}{place} {finding}.", fix))
+        for warning, fix in _warnings(version, today or datetime.now(UTC).date()):
+            advice.append(Advice(TOPIC, f"PostgreSQL {version}{place} {warning}.", fix))
     return advice
 
 
-def _findings(version: ServerVersion, today: date) -> Iterator[tuple[str, Fix]]:
+def _warnings(version: ServerVersion, today: date) -> Iterator[tuple[str, Fix]]:
     latest = version.latest
     if latest is None or version > latest:
         yield "is unknown to this pgherd", UPGRADE if version.major < min(MAJORS) else LOOK_UP

@@ -177,7 +177,7 @@ def _begin_without_server(cluster: Cluster, operation: PostgresOperation, causes
 
 def _find_member(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Let the member with the newest WAL restore, once all have answered."""
-    if (finding := operation.step(FIND_MEMBER)) is None:
+    if (search := operation.step(FIND_MEMBER)) is None:
         return _begin(cluster, operation)
     asked = {
         one.name: job_report(one.annotations, RESTORE, job_id(operation), check=True) for one in _reachable(cluster)
@@ -185,12 +185,12 @@ def _find_member(cluster: Cluster, operation: PostgresOperation) -> Progress:
     told = {name: report for name, report in asked.items() if report and report.phase.is_final}
     if not told or len(told) < len(asked):
         beats = [one.at for one in asked.values() if one and not (one.phase.is_final or is_silent(cluster, one))]
-        if finding.age(cluster.now) > ANSWERS_WITHIN and not any(beats):
+        if search.age(cluster.now) > ANSWERS_WITHIN and not any(beats):
             # A member with an older image does not understand the request, and would not keep its data either.
             silent = ", ".join(name for name in asked if name not in told) or "no member"
             return failed(_suggest_clone(cluster, operation, f"{silent} does not answer"))
         again = (
-            one for one in _reachable(cluster) if one.name not in told and is_silent(cluster, asked[one.name], finding)
+            one for one in _reachable(cluster) if one.name not in told and is_silent(cluster, asked[one.name], search)
         )
         act = (_start(cluster, operation, member, Goal.CHECK) for member in again)
         return replace(running("finding the member with the newest WAL", None, *act), evidence="".join(beats))

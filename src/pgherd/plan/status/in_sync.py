@@ -149,10 +149,10 @@ def _unchecked(observed: Observed, ctx: Context) -> Iterator[str]:
         yield "roles and databases are not checked, because the option enable_database_access is off"
 
 
-def _by_members(findings: Iterable[tuple[str, str]]) -> Iterator[str]:
+def _by_members(faults: Iterable[tuple[str, str]]) -> Iterator[str]:
     """Say each sentence once, with all members that it applies to."""
     members: dict[str, list[str]] = {}
-    for member, sentence in findings:
+    for member, sentence in faults:
         members.setdefault(sentence, []).append(member)
     return (f"{', '.join(sorted(names))}: {sentence}" for sentence, names in members.items())
 

@@ -44,10 +44,10 @@ def replication_conditions(facts: StatusFacts) -> Iterator[DerivedCondition]:
     if member is None:
         yield _unknown("no leader is known")
         return
-    findings = list(_findings(facts, member))
-    faults = [one for one in findings if one.status is False]
-    gaps = [one for one in findings if one.reason is Reason.UNKNOWN]
-    if worst := faults or gaps or findings:
+    verdicts = list(_verdicts(facts, member))
+    faults = [one for one in verdicts if one.status is False]
+    gaps = [one for one in verdicts if one.reason is Reason.UNKNOWN]
+    if worst := faults or gaps or verdicts:
         yield DerivedCondition(
             KIND, worst[0].status, worst[0].reason, "; ".join(dict.fromkeys(one.message for one in worst))
         )
@@ -74,10 +74,10 @@ def _two_writers(facts: StatusFacts, leader: Member | None) -> str:
     )
 
 
-def _findings(facts: StatusFacts, leader: Member) -> Iterator[DerivedCondition]:
+def _verdicts(facts: StatusFacts, leader: Member) -> Iterator[DerivedCondition]:
     for instance in sorted(facts.observed.instances, key=lambda one: not one.is_leader):
-        if finding := _of_member(facts, instance):
-            yield finding
+        if verdict := _of_member(facts, instance):
+            yield verdict
     if leader.role is MemberRole.LEADER and not replication_fault(leader):
         yield from _lacking_synchronous(facts)
     if facts.missing:

@@ -110,7 +110,7 @@ async def creation(request: PageRequest, key: Key, manifest: Mapping[str, Any], 
 
 
 async def check(request: PageRequest) -> dict[str, Any]:
-    """Validate while the user types. Returns the updated text, its findings and the client impact."""
+    """Validate while the user types. Returns the updated text, its errors and warnings, and the client impact."""
     key = request.key if "name" in request.http.path_params else None
     draft = _draft(await request.http.form(), key)
     resource = await find(request.session, key.name) if key and draft.usable else None

@@ -13,7 +13,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 
 import psycopg
 
-from pgherd_instance.jobs.bootstrap import findings
+from pgherd_instance.jobs.bootstrap import fault_reports
 from pgherd_instance.postgres.image_trials import UNLOADABLE, load
 from pgherd_instance.postgres.sessions import Session
 from pgjobs.keys import MISSING_FILES
@@ -62,4 +62,4 @@ def publish(missing: Mapping[str, Sequence[str]]) -> None:
     """Log and publish database → what it lacks. Removes an earlier report if nothing is missing."""
     for database, files in missing.items():
         logger.error("database %s needs %s, which this image lacks", database, ", ".join(files))
-    findings.publish(MISSING_FILES, missing)
+    fault_reports.publish(MISSING_FILES, missing)

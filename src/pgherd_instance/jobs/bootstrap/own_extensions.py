@@ -15,7 +15,7 @@ from pathlib import Path
 import psycopg
 from psycopg import sql
 
-from pgherd_instance.jobs.bootstrap import findings, post_init
+from pgherd_instance.jobs.bootstrap import fault_reports, post_init
 from pgherd_instance.postgres import connection, sessions
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.sessions import Session
@@ -76,6 +76,6 @@ def create_again(layout: InstanceLayout) -> None:
     except (psycopg.Error, InstanceError) as error:
         # The next promotion tries it again.
         problem = f"extensions that were dropped for the upgrade are missing: {str(error).strip()}"
-        findings.report(INCOMPLETE_HELPERS, {"postgres": [problem]})
+        fault_reports.report(INCOMPLETE_HELPERS, {"postgres": [problem]})
         return
     note.unlink()

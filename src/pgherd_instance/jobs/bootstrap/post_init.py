@@ -26,7 +26,7 @@ from psycopg import sql
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.config.defaults import library_names
-from pgherd_instance.jobs.bootstrap import findings, missing_files, replacement, spilo_extensions, upgrade_objects
+from pgherd_instance.jobs.bootstrap import fault_reports, missing_files, replacement, spilo_extensions, upgrade_objects
 from pgherd_instance.postgres import connection, gate, order_record, sessions
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.replication import event_triggers
@@ -111,7 +111,7 @@ def main(arguments: Sequence[str]) -> int:
         if "--bootstrap" in arguments:
             _record_order(conninfo)
     except psycopg.Error as error:
-        findings.report(INCOMPLETE_HELPERS, {"postgres": [sessions.message(error)]})
+        fault_reports.report(INCOMPLETE_HELPERS, {"postgres": [sessions.message(error)]})
         raise InstanceError(f"post-init: {sessions.message(error)}") from None
     finally:
         # The new primary may need a backup, whether or not these objects exist.
@@ -132,12 +132,12 @@ def _record_order(conninfo: str) -> None:
 def run(human_role: str, conninfo: str) -> dict[str, list[str]]:
     """Create all objects, report the problems, and return :attr:`Result.missing`. Raises psycopg.Error."""
     result = create_objects(human_role, conninfo)
-    findings.report(INCOMPLETE_HELPERS, result.problems)
+    fault_reports.report(INCOMPLETE_HELPERS, result.problems)
     return result.missing
 
 
 def publish(result: Result) -> None:
-    findings.report(INCOMPLETE_HELPERS, result.problems)
+    fault_reports.report(INCOMPLETE_HELPERS, result.problems)
     missing_files.publish(result.missing)
 
 

@@ -57,7 +57,7 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindO
     problems += map(str, older_target.find(conninfo, layout.bin_dir(request.target), upgrades_copy=copies))
     problems += make_disk_space(layout, conninfo, copies=copies)
     problems += archive_trial.find(conninfo, request.target)
-    # Continue despite problems, so that pg_upgrade's findings are reported together with ours.
+    # Continue despite problems, so that pg_upgrade's obstacles are reported together with ours.
     create_cluster(layout, request.target, conninfo)
     if not copies:
         problems += map(str, obstacles.of_sort_order(conninfo, layout, request.target))

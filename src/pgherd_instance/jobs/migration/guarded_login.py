@@ -41,7 +41,7 @@ class GuardedLogin:
         stack.callback(self._remove_role)
 
     def status(self) -> GuardStatus:
-        """Return the guard's findings so far. Raises InstanceError if it has stopped."""
+        """Return the guard's results so far. Raises InstanceError if it has stopped."""
         self._failures.require_none()
         # This is read first, so that the answer after a clean-up has all of its notes.
         is_settling = self._settling is not None and self._settling.is_alive()

@@ -6,7 +6,7 @@ import time
 from collections.abc import Sequence
 
 from pgarchive.progress import Progress
-from pgherd_instance.jobs.bootstrap import findings
+from pgherd_instance.jobs.bootstrap import fault_reports
 from pgherd_instance.postgres import connection, gate, sessions, statistics
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgjobs.keys import MISSING_STATISTICS
@@ -35,4 +35,4 @@ def analyze(options: Sequence[str], progress: Progress | None = None) -> list[st
 
 
 def report(failed: Sequence[str]) -> None:
-    findings.publish(MISSING_STATISTICS, {name: ["ANALYZE failed twice; see the pod's log"] for name in failed})
+    fault_reports.publish(MISSING_STATISTICS, {name: ["ANALYZE failed twice; see the pod's log"] for name in failed})

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import psycopg
 from psycopg import errors, sql
 
-from pgherd_instance.jobs.bootstrap import findings, post_init
+from pgherd_instance.jobs.bootstrap import fault_reports, post_init
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgherd_instance.postgres.sessions import Session
@@ -41,7 +41,7 @@ def update(conninfo: str) -> dict[str, list[str]]:
                 if server.broken:
                     raise
                 problems.setdefault(server.info.dbname, []).append(f"extension {name}: {sessions.message(error)}")
-    findings.report(OUTDATED_EXTENSIONS, problems)
+    fault_reports.report(OUTDATED_EXTENSIONS, problems)
     return problems
 
 

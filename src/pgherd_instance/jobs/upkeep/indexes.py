@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pgherd_instance.jobs import caller, restored_volume
-from pgherd_instance.jobs.bootstrap import findings
+from pgherd_instance.jobs.bootstrap import fault_reports
 from pgherd_instance.jobs.upkeep.repair import Repair
 from pgherd_instance.postgres import connection, gate, sessions
 from pgherd_instance.postgres.restarts import repeat_after_restart
@@ -47,9 +47,9 @@ def run(conninfo: str, layout: VolumeLayout, *, checks_all: bool = False) -> boo
             return False
         _open_gate(conninfo, layout)
         repair.b_trees()
-        findings.report(MISORDERED_INDEXES, repair.misordered)
+        fault_reports.report(MISORDERED_INDEXES, repair.misordered)
         repair.finish()
-        findings.report(UNCHECKED_INDEXES, repair.unchecked)
+        fault_reports.report(UNCHECKED_INDEXES, repair.unchecked)
         if repair.succeeded:
             layout.doubted_indexes.unlink(missing_ok=True)
         return repair.succeeded
@@ -59,11 +59,11 @@ def _guard(repair: Repair, layout: VolumeLayout) -> bool:
     """Return True once clients may write."""
     with sessions.connect(repair.conninfo) as server:
         gate.end_clients(server.execute)  # one may have been logging in while the gate closed
-    if not findings.exist(CLOSED_GATE):
-        findings.publish(CLOSED_GATE, {name: ["the check is running"] for name in repair.at_risk})
+    if not fault_reports.exist(CLOSED_GATE):
+        fault_reports.publish(CLOSED_GATE, {name: ["the check is running"] for name in repair.at_risk})
     repair.guard()
     if repair.at_risk:
-        findings.report(CLOSED_GATE, repair.at_risk)
+        fault_reports.report(CLOSED_GATE, repair.at_risk)
     return not repair.at_risk
 
 
@@ -71,4 +71,4 @@ def _open_gate(conninfo: str, layout: VolumeLayout) -> None:
     restored_volume.separate(layout, conninfo)
     with sessions.connect(conninfo) as server:
         gate.release(layout.data, server.execute)
-    findings.publish(CLOSED_GATE, {})
+    fault_reports.publish(CLOSED_GATE, {})

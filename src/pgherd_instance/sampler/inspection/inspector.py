@@ -1,6 +1,6 @@
 """Runs the checks, and writes the report for Patroni.
 
-Invariant: a change that Patroni is applying is not reported. A new finding must outlast one of Patroni's cycles.
+Invariant: a change that Patroni is applying is not reported. A new fault must outlast one of Patroni's cycles.
 """
 
 from __future__ import annotations

@@ -81,7 +81,7 @@ def test_base_backups_that_fail() -> None:
     )
 
 
-def test_the_latest_finding_counts_even_if_it_has_fewer_backups() -> None:
+def test_the_latest_report_counts_even_if_it_has_fewer_backups() -> None:
     stale = REPLICA.but(tags={"archive": BACKUPS})
     broken = LEADER.but(tags={"archive": {"broken": "base_1 lacks part_001", "found": "2026-03-02T09:00:00Z"}})
     assert archive_conditions(broken, stale)["BackedUp"] == (

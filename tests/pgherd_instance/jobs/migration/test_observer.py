@@ -9,8 +9,8 @@ import psycopg
 import pytest
 
 from pgdiagnosis.migration.advice import COMMIT_SOONER
-from pgdiagnosis.migration.findings import Verdict, findings
 from pgdiagnosis.migration.measurements import Measurements, Record
+from pgdiagnosis.migration.verdicts import Verdict, judge_statements
 from pgherd_instance.jobs.migration.observed_login import ObservedLogin
 from pgjobs import Request
 from pgjobs.migration import READ, STOP, MigrationSettings, role_of
@@ -86,7 +86,7 @@ def rehearsed(shop, max_wait, *messages):
         measured, records = ask(STOP, Measurements), []
         while batch := ask(READ, list[Record]):
             records += batch
-    return findings(records, measured, max_wait)
+    return judge_statements(records, measured, max_wait)
 
 
 def blocks_a_client(shop, statement):

@@ -118,17 +118,17 @@ def test_the_check_names_each_obstacle_with_its_fix(service: Server, local: Serv
     run(service, "postgres", "CREATE ROLE admin LOGIN")
     run(local, "postgres", f"CREATE DATABASE {shop}")
     run(local, shop, "CREATE TABLE mine (); CREATE ROLE admin")
-    findings = preflight.run(Move.of(local, service, directory, shop).transfer())
-    assert findings.obstacles == [
+    result = preflight.run(Move.of(local, service, directory, shop).transfer())
+    assert result.obstacles == [
         "master lacks the rights of stranger, the owner of the table public.theirs. To fix: GRANT stranger TO master",
         f"the trigger note of public.orders would fire for copied rows, too. To fix: in database {shop}: "
         'ALTER TABLE "public"."orders" ENABLE TRIGGER "note"',
         f"database {shop} of this cluster is not empty: it has public.mine. To fix: drop that database, or choose "
         f"another name: --database {shop}=NAME",
     ]
-    assert any("public.audit (8.0 KiB) is copied during the switch" in note for note in findings.notes)
-    assert "stranger" in findings.logins
-    assert any(str(one).startswith("role admin: has LOGIN only at the source. Its") for one in findings.differences)
+    assert any("public.audit (8.0 KiB) is copied during the switch" in note for note in result.notes)
+    assert "stranger" in result.logins
+    assert any(str(one).startswith("role admin: has LOGIN only at the source. Its") for one in result.differences)
     assert traces(service, shop) == []
 
     wrong = Move.of(local, service, directory, shop).transfer(url=f"postgresql://master:typo@127.0.0.1:{service.port}")

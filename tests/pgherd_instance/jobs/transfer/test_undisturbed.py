@@ -150,14 +150,14 @@ def test_the_check_names_triggers_that_the_user_cannot_silence(local: Server, di
         run(service, refusing, create.format("RAISE 'triggers are kept'"))
         run(service, harmless, create.format("NOTIFY reload"))
         move = Move.of(local, service, directory, logging, refusing, harmless)
-        findings = preflight.run(move.transfer())
-        found = {name: [one for one in findings.obstacles if name in one] for name in (logging, refusing, harmless)}
+        result = preflight.run(move.transfer())
+        found = {name: [one for one in result.obstacles if name in one] for name in (logging, refusing, harmless)}
         assert "log_ddl_command_end_o" in found[logging][0]
         assert "write to public.ddl_log" in found[logging][0]
         assert "theirs" in found[refusing][0]
         assert "triggers are kept" in found[refusing][0]
         assert found[harmless] == []
-        assert any("theirs" in note and harmless in note for note in findings.notes)
+        assert any("theirs" in note and harmless in note for note in result.notes)
         assert run(service, logging, "TABLE ddl_log") == traces(service, logging) == []
 
         fix = 'GRANT SET ON PARAMETER session_replication_role TO "master"'

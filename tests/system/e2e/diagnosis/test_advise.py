@@ -61,7 +61,7 @@ def test_slow_dangers_are_found_and_fixed(shared: Platform, new_cluster: Callabl
             cluster.connect(database=fix["database"]).execute(fix["code"]).connection.close()
         else:
             pgherd(shared, *shlex.split(fix["code"])[1:])
-    eventually(lambda: not advice(), "no finding remains")
+    eventually(lambda: not advice(), "no warning remains")
     assert not cluster.ask("SELECT count(*) FROM pg_replication_slots")
 
 

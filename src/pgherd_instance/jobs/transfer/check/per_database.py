@@ -20,7 +20,7 @@ from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.replication import limits
 from pgjobs.transfer import PREFIX, TransferRequest
 
-Finding = Obstacle | str
+ObstacleOrNote = Obstacle | str
 """A string is a note."""
 DUMP = "pass --method dump"
 OWNER = "SELECT pg_has_role(datdba, 'USAGE'), datdba::regrole::text FROM pg_database WHERE datname = current_database()"
@@ -56,7 +56,7 @@ WHERE database = current_database() AND strpos(slot_name, %s) <> 1 AND slot_name
 """
 
 
-def find(request: TransferRequest, link: Link) -> Iterator[Finding]:
+def find(request: TransferRequest, link: Link) -> Iterator[ObstacleOrNote]:
     yield from of_source(request, link.source)
     yield from other_transfers.findings_at_target(link.source, link.target)
     yield from _of_target(link)
@@ -65,7 +65,7 @@ def find(request: TransferRequest, link: Link) -> Iterator[Finding]:
     yield from _of_extensions(link)
 
 
-def of_exclusions(request: TransferRequest, sources: Sequence[Database]) -> Iterator[Finding]:
+def of_exclusions(request: TransferRequest, sources: Sequence[Database]) -> Iterator[ObstacleOrNote]:
     """Report the exclusions that match no object.
 
     A name that matches nothing is probably misspelled. Once the copy has begun, the object may have been dropped.
@@ -80,8 +80,8 @@ def of_exclusions(request: TransferRequest, sources: Sequence[Database]) -> Iter
         yield problem if sources[0].has_state() else Obstacle(problem, f"correct --exclude-{name.partition(' ')[0]}")
 
 
-def of_source(request: TransferRequest, source: Database) -> Iterator[Finding]:
-    """Yield the findings that do not depend on the target."""
+def of_source(request: TransferRequest, source: Database) -> Iterator[ObstacleOrNote]:
+    """Yield the obstacles and notes that do not depend on the target."""
     found = tables.read(source)
     sizes = tables.sizes(source)
     sequences = counted(len(tables.sequences(source)), "sequence")
@@ -93,7 +93,7 @@ def of_source(request: TransferRequest, source: Database) -> Iterator[Finding]:
         if name in limits.UNSUPPORTED_EXTENSIONS:
             yield Obstacle(f"the tables of the extension {name} cannot be moved", "use its own migration tools")
     yield from _of_service(source)
-    yield from triggers.findings(request, source)
+    yield from triggers.check(request, source)
     for trigger, change in limits.firing_triggers(source.session, [table.oid for table in found]):
         yield Obstacle(f"the trigger {trigger} would fire for copied rows, too", in_database(source.name, change))
     for (name,) in source.run(SUBSCRIPTIONS, source.server.name).fetchall():
@@ -110,7 +110,7 @@ def of_source(request: TransferRequest, source: Database) -> Iterator[Finding]:
     yield from (f"the copy and the switch wait for {one}" for one in tables.prepared_transactions(source))
 
 
-def _of_rights(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
+def _of_rights(source: Database, found: Sequence[Table]) -> Iterator[ObstacleOrNote]:
     ((user, bypasses),) = source.run(BYPASSES).fetchall()
     ((owns_database, owner),) = source.run(OWNER).fetchall()
     foreign = [table for table in found if not (table.is_owned or table.of_extension)]
@@ -126,7 +126,7 @@ def _of_rights(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
             yield Obstacle(f"row security hides rows of {table.name} from {user}", f"ALTER ROLE {user} BYPASSRLS")
 
 
-def _of_reserved(user: str, reserved: Sequence[Table], found: Sequence[Table]) -> Iterator[Finding]:
+def _of_reserved(user: str, reserved: Sequence[Table], found: Sequence[Table]) -> Iterator[ObstacleOrNote]:
     """Refuse the tables that belong to the service.
 
     The writes to such a table cannot be stopped, and no user can get its owner's rights.
@@ -139,7 +139,7 @@ def _of_reserved(user: str, reserved: Sequence[Table], found: Sequence[Table]) -
         yield Obstacle(problem, f"pass --exclude-{what} {name}, and copy what you need of it with pg_dump")
 
 
-def _of_service(source: Database) -> Iterator[Finding]:
+def _of_service(source: Database) -> Iterator[ObstacleOrNote]:
     schemas = source.run(SERVICE_SCHEMAS, tables.ignored(source)).fetchall()
     reserved = services.reserved(source, {owner for _, owner in schemas})
     for name, owner in schemas:
@@ -147,7 +147,7 @@ def _of_service(source: Database) -> Iterator[Finding]:
             yield f"the schema {name} of the service's role {owner} moves too, unless you pass --exclude-schema {name}"
 
 
-def _of_target(link: Link) -> Iterator[Finding]:
+def _of_target(link: Link) -> Iterator[ObstacleOrNote]:
     source = link.source
     target = link.target
     encoding = source.value(LOCALE, source.name)
@@ -165,7 +165,7 @@ def _of_target(link: Link) -> Iterator[Finding]:
             yield Obstacle(f"{target.server} lacks the collation {name}", "use a target image that has it")
 
 
-def _of_subscribers(request: TransferRequest, link: Link) -> Iterator[Finding]:
+def _of_subscribers(request: TransferRequest, link: Link) -> Iterator[ObstacleOrNote]:
     """Yield what would stop the replicated changes, or falsify them."""
     target = link.target
     for side in (target, *([link.source] if request.way_back else [])):
@@ -180,7 +180,9 @@ def _of_subscribers(request: TransferRequest, link: Link) -> Iterator[Finding]:
                 yield Obstacle(problem, f"ALTER ROLE {user} BYPASSRLS")
 
 
-def _of_misleading_indexes(request: TransferRequest, source: Database, found: Sequence[Table]) -> Iterator[Finding]:
+def _of_misleading_indexes(
+    request: TransferRequest, source: Database, found: Sequence[Table]
+) -> Iterator[ObstacleOrNote]:
     """Report the indexes that disturb a subscriber. An invalid one is not copied, so it affects only the way back."""
     replicated = {table.parts: table.name for table in found if not table.unreplicated}
     for index in limits.misleading_indexes(source.session):
@@ -192,7 +194,7 @@ def _of_misleading_indexes(request: TransferRequest, source: Database, found: Se
             yield Obstacle(f"{index} would stop the way back", in_database(source.name, index.drop))
 
 
-def _of_hashed(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
+def _of_hashed(source: Database, found: Sequence[Table]) -> Iterator[ObstacleOrNote]:
     """Refuse the tables that are partitioned by the hash of an enum.
 
     The hash of an enum's value depends on its OID, which differs at the target.
@@ -204,7 +206,7 @@ def _of_hashed(source: Database, found: Sequence[Table]) -> Iterator[Finding]:
         yield Obstacle(problem, fix)
 
 
-def _of_extensions(link: Link) -> Iterator[Finding]:
+def _of_extensions(link: Link) -> Iterator[ObstacleOrNote]:
     source = link.source
     server = link.target.server
     staying = left_out.causes(source)
@@ -241,7 +243,7 @@ def _refusal(target: Database, extension: str) -> psycopg.Error | None:
     return None
 
 
-def _of_unreplicated(source: Database, found: Sequence[Table], sizes: dict[str, int]) -> Iterator[Finding]:
+def _of_unreplicated(source: Database, found: Sequence[Table], sizes: dict[str, int]) -> Iterator[ObstacleOrNote]:
     """Report what is copied while writes are stopped."""
     ambiguous = limits.ambiguous_tables(source.session)
     for table in found:

@@ -14,7 +14,7 @@ from psycopg import sql
 from pgarchive.progress import readable
 from pgherd_instance.config import output_plugins
 from pgherd_instance.jobs.transfer.check import capacity, per_database, trial
-from pgherd_instance.jobs.transfer.check.per_database import DUMP, Finding
+from pgherd_instance.jobs.transfer.check.per_database import DUMP, ObstacleOrNote
 from pgherd_instance.jobs.transfer.differences import forecast
 from pgherd_instance.jobs.transfer.properties import logins, roles
 from pgherd_instance.jobs.transfer.rows import rate, replication, subscription_limit
@@ -51,11 +51,11 @@ SELECT count(*) FROM pg_stat_replication WHERE NOT EXISTS (
 """
 
 
-def result_of(findings: Iterable[Finding]) -> CheckResult:
+def result_of(found: Iterable[ObstacleOrNote]) -> CheckResult:
     """Separate the obstacles from the notes."""
-    findings = list(findings)
-    obstacles = dict.fromkeys(str(one) for one in findings if isinstance(one, Obstacle))
-    notes = [one for one in findings if isinstance(one, str)]
+    found = list(found)
+    obstacles = dict.fromkeys(str(one) for one in found if isinstance(one, Obstacle))
+    notes = [one for one in found if isinstance(one, str)]
     return CheckResult(list(obstacles), notes, differences=[])
 
 
@@ -100,7 +100,7 @@ class ServerFacts:
 def run(transfer: Transfer, *, foresees: bool = True) -> CheckResult:
     """Check both servers and each database. With ``foresees``, also try the definitions and list the differences."""
     try:
-        found: list[Finding] = list(of_remote(transfer.request, transfer.remote))
+        found: list[ObstacleOrNote] = list(of_remote(transfer.request, transfer.remote))
     except psycopg.OperationalError as error:
         fix = "correct the URL, and allow this cluster's pods in the server's firewall and pg_hba.conf"
         return result_of([Obstacle(f"cannot connect to {transfer.remote}: {first_line(error)}", fix)])
@@ -108,7 +108,7 @@ def run(transfer: Transfer, *, foresees: bool = True) -> CheckResult:
         return _of_servers(transfer, found, foresees=foresees)
 
 
-def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> CheckResult:
+def _of_servers(transfer: Transfer, found: list[ObstacleOrNote], *, foresees: bool) -> CheckResult:
     request = transfer.request
     source = ServerFacts.of(transfer.source)
     target = ServerFacts.of(transfer.target)
@@ -124,16 +124,14 @@ def _of_servers(transfer: Transfer, found: list[Finding], *, foresees: bool) -> 
         repeated = requested(request, source.server) if request.databases else ()
         if found := [*of_names(source.server, names), *_of_repetitions(repeated)]:
             return result_of(found)
-        findings = replace(_of_links(transfer, source, target, links), databases=dict(names))
+        result = replace(_of_links(transfer, source, target, links), databases=dict(names))
         if foresees:
-            tried = result_of([trial.UNTRIED] if findings.obstacles else trial.findings(request, links))
-            findings = replace(
-                findings, obstacles=findings.obstacles + tried.obstacles, notes=findings.notes + tried.notes
-            )
+            tried = result_of([trial.UNTRIED] if result.obstacles else trial.try_definitions(request, links))
+            result = replace(result, obstacles=result.obstacles + tried.obstacles, notes=result.notes + tried.notes)
         differences = forecast.of_transfer(transfer, links) if foresees else []
         # An earlier command line prints only the notes.
-        notes = [*findings.notes, *(map(str, differences) if request.accepted is None else ())]
-        return replace(findings, notes=notes, differences=differences, staying=staying(source.server, dict(names)))
+        notes = [*result.notes, *(map(str, differences) if request.accepted is None else ())]
+        return replace(result, notes=notes, differences=differences, staying=staying(source.server, dict(names)))
 
 
 def of_remote(request: TransferRequest, remote: Server) -> Iterator[Obstacle]:
@@ -151,7 +149,7 @@ def of_remote(request: TransferRequest, remote: Server) -> Iterator[Obstacle]:
         yield Obstacle(problem, f"use scram-sha-256 or md5 for {remote.libpq['user']} in pg_hba.conf")
 
 
-def of_names(source: Server, names: Sequence[tuple[str, str]]) -> Iterator[Finding]:
+def of_names(source: Server, names: Sequence[tuple[str, str]]) -> Iterator[ObstacleOrNote]:
     """Yield the obstacles in the names of the databases at the source and at the target."""
     if not names:
         yield Obstacle(f"{source} has no database to move", "name one with --database")
@@ -163,15 +161,15 @@ def of_names(source: Server, names: Sequence[tuple[str, str]]) -> Iterator[Findi
     yield from _of_repetitions(names)
 
 
-def _of_repetitions(names: Iterable[tuple[str, str]]) -> Iterator[Finding]:
+def _of_repetitions(names: Iterable[tuple[str, str]]) -> Iterator[ObstacleOrNote]:
     """Refuse a name that is used twice. Two databases with one target would replace each other's rows."""
     for side in zip(*dict.fromkeys(names), strict=True):
         for name in sorted({name for name in side if side.count(name) > 1}):
             yield Obstacle(f"the database {name} is named twice", "give each source its own target in --database")
 
 
-def of_source(request: TransferRequest, source: ServerFacts, databases: Sequence[Database]) -> Iterator[Finding]:
-    """Yield the findings about the source as a whole."""
+def of_source(request: TransferRequest, source: ServerFacts, databases: Sequence[Database]) -> Iterator[ObstacleOrNote]:
+    """Yield the obstacles and notes about the source as a whole."""
     names = [database.name for database in databases]
     if request.replicates:
         yield from _of_publisher(source, len(databases))
@@ -211,7 +209,7 @@ def _postgres_has_tables(source: Server) -> bool:
 
 def _of_links(transfer: Transfer, source: ServerFacts, target: ServerFacts, links: Sequence[Link]) -> CheckResult:
     request = transfer.request
-    found: list[Finding] = [f"from {source} to {target.major} of {target.server}"]
+    found: list[ObstacleOrNote] = [f"from {source} to {target.major} of {target.server}"]
     found += _of_age(target)
     found += _of_writer(target, creates=True)
     found += capacity.of_connections(target.server, target.service, target.settings)
@@ -231,13 +229,13 @@ def _of_links(transfer: Transfer, source: ServerFacts, target: ServerFacts, link
     return replace(result_of(found), logins=hidden)
 
 
-def _of_age(target: ServerFacts) -> Iterator[Finding]:
+def _of_age(target: ServerFacts) -> Iterator[ObstacleOrNote]:
     version = ServerVersion.from_number(int(target.settings["server_version_num"]))
     if version.is_outdated:
         yield f"{target.server} runs PostgreSQL {version}, which lacks the fixes of {version.latest}"
 
 
-def _of_old_versions(request: TransferRequest, source: ServerFacts, target: ServerFacts) -> Iterator[Finding]:
+def _of_old_versions(request: TransferRequest, source: ServerFacts, target: ServerFacts) -> Iterator[ObstacleOrNote]:
     if request.max_rate and target.major < rate.SINCE:
         yield Obstacle(
             f"PostgreSQL {target.major} cannot limit the rate of a copy",
@@ -248,7 +246,7 @@ def _of_old_versions(request: TransferRequest, source: ServerFacts, target: Serv
         yield Obstacle(problem, f"upgrade this cluster first, or {DUMP}")
 
 
-def _of_programs(target: ServerFacts) -> Iterator[Finding]:
+def _of_programs(target: ServerFacts) -> Iterator[ObstacleOrNote]:
     """Require a pg_dump for the target's version.
 
     The way back ends if the target's definitions change, so they must be readable.
@@ -258,7 +256,7 @@ def _of_programs(target: ServerFacts) -> Iterator[Finding]:
         yield Obstacle(problem, f"use an image with PostgreSQL {target.major}")
 
 
-def _of_volume(target: ServerFacts, links: Sequence[Link]) -> Iterator[Finding]:
+def _of_volume(target: ServerFacts, links: Sequence[Link]) -> Iterator[ObstacleOrNote]:
     """Warn if the copy may not fit. This is only a note, because the source may be bloated and the volume may grow."""
     if target.server.is_local:
         waiting = (link.source for link in links if not link.target.has_state())
@@ -267,7 +265,7 @@ def _of_volume(target: ServerFacts, links: Sequence[Link]) -> Iterator[Finding]:
             yield f"the copy needs about {readable(size)}, and only {readable(free)} are free: raise spec.volume.size"
 
 
-def _of_publisher(facts: ServerFacts, databases: int) -> Iterator[Finding]:
+def _of_publisher(facts: ServerFacts, databases: int) -> Iterator[ObstacleOrNote]:
     server = facts.server
     level = facts.settings["wal_level"]
     if level != "logical":
@@ -285,7 +283,7 @@ def _of_publisher(facts: ServerFacts, databases: int) -> Iterator[Finding]:
     yield from facts.at_least("max_wal_senders", running + server.rows(OTHER_SENDERS, server.name)[0][0])
 
 
-def _of_subscriber(request: TransferRequest, facts: ServerFacts, databases: int) -> Iterator[Finding]:
+def _of_subscriber(request: TransferRequest, facts: ServerFacts, databases: int) -> Iterator[ObstacleOrNote]:
     allowed = {facts.service.admin, "pg_create_subscription"}
     if not facts.is_superuser and allowed.isdisjoint(facts.groups):
         group = facts.service.admin or "pg_create_subscription"
@@ -301,7 +299,7 @@ def _of_subscriber(request: TransferRequest, facts: ServerFacts, databases: int)
     yield from facts.at_least(origins, databases + COPY_WORKERS)
 
 
-def _of_writer(facts: ServerFacts, *, creates: bool) -> Iterator[Finding]:
+def _of_writer(facts: ServerFacts, *, creates: bool) -> Iterator[ObstacleOrNote]:
     if creates and not facts.creates:
         problem = f"{facts.user} may not create databases and roles in {facts.server}"
         yield Obstacle(problem, f"ALTER ROLE {facts.role} CREATEDB CREATEROLE")
@@ -313,7 +311,7 @@ def _of_writer(facts: ServerFacts, *, creates: bool) -> Iterator[Finding]:
         yield Obstacle(problem, grant if facts.major >= 15 else "connect as the server's administrator")
 
 
-def _of_way_back(request: TransferRequest, found: Iterable[Finding]) -> Iterator[Finding]:
+def _of_way_back(request: TransferRequest, found: Iterable[ObstacleOrNote]) -> Iterator[ObstacleOrNote]:
     """Report what prevents the way back.
 
     Without ``way_back``, the obstacles are notes, because their fixes can need a restart before the switch.
@@ -328,7 +326,7 @@ def _of_way_back(request: TransferRequest, found: Iterable[Finding]) -> Iterator
             yield f"if you want a way back (--way-back): {one}"
 
 
-def _of_sessions(facts: ServerFacts) -> Iterator[Finding]:
+def _of_sessions(facts: ServerFacts) -> Iterator[ObstacleOrNote]:
     """Report the settings that endanger the replication. Replication connections get the settings of the user."""
     if facts.server.is_local:
         return

@@ -24,12 +24,12 @@ UNTRIED = "the definitions could not be tried, because the cluster does not exis
 
 @dataclass(frozen=True)
 class Survey:
-    """The findings and measurements of a source.
+    """The result of the check, and the measurements of a source.
 
     ``sizes`` are the bytes of all databases. ``no_standby`` is the reason against physical replication, if any.
     """
 
-    findings: CheckResult
+    result: CheckResult
     major: int = 0
     sizes: dict[str, int] = field(default_factory=dict)
     settings: dict[str, str] = field(default_factory=dict)
@@ -38,7 +38,7 @@ class Survey:
     @property
     def takes_turns(self) -> bool:
         """True if there are more databases than subscriptions may run at a time."""
-        return len(self.findings.databases) > subscription_limit.MAX_ENABLED
+        return len(self.result.databases) > subscription_limit.MAX_ENABLED
 
 
 def run(request: TransferRequest) -> Survey:
@@ -48,13 +48,13 @@ def run(request: TransferRequest) -> Survey:
         if found := list(preflight.of_remote(request, source)):
             return Survey(result_of(found), no_standby=found[0].problem)
         facts = ServerFacts.of(source)
-        findings = _findings(request, facts)
-        return Survey(findings, facts.major, dict(source.rows(SIZES)), facts.settings, _no_standby(facts))
+        result = _check(request, facts)
+        return Survey(result, facts.major, dict(source.rows(SIZES)), facts.settings, _no_standby(facts))
     except psycopg.Error as error:
         raise InstanceError(f"cannot read {source}: {first_line(error)}") from None
 
 
-def _findings(request: TransferRequest, source: ServerFacts) -> CheckResult:
+def _check(request: TransferRequest, source: ServerFacts) -> CheckResult:
     names = requested(request, source.server)
     if found := list(preflight.of_names(source.server, names)):
         return result_of(found)

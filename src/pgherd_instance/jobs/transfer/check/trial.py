@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 import psycopg
 from psycopg import errors
 
-from pgherd_instance.jobs.transfer.check.per_database import Finding
+from pgherd_instance.jobs.transfer.check.per_database import ObstacleOrNote
 from pgherd_instance.jobs.transfer.properties.new_database import create_database
 from pgherd_instance.jobs.transfer.rehearsal import scratch
 from pgherd_instance.jobs.transfer.schema import definitions, refusals, restore
@@ -28,7 +28,7 @@ LATER = "the worker tries them before it copies rows"
 UNTRIED = "the definitions are tried in a scratch database once these obstacles are fixed"
 
 
-def findings(request: TransferRequest, links: Sequence[Link]) -> Iterator[Finding]:
+def try_definitions(request: TransferRequest, links: Sequence[Link]) -> Iterator[ObstacleOrNote]:
     """Try the databases whose copy has not begun."""
     deadline = time.monotonic() + TIME_LIMIT
     untried = []
@@ -42,7 +42,7 @@ def findings(request: TransferRequest, links: Sequence[Link]) -> Iterator[Findin
         yield f"there was no time to try the definitions of {', '.join(untried)}; {LATER}"
 
 
-def _of_database(request: TransferRequest, link: Link, deadline: float) -> Iterator[Finding]:
+def _of_database(request: TransferRequest, link: Link, deadline: float) -> Iterator[ObstacleOrNote]:
     name = link.source.name
     try:
         entries = [restore.without_owner(one) for one in definitions.dump(link.source) if one.kind not in OPTIONAL]

@@ -12,7 +12,7 @@ import psycopg
 from pgherd_instance.jobs.transfer.differences import catalogs, privileges, verdicts
 from pgherd_instance.jobs.transfer.differences.catalogs import Reader, Row, unquoted
 from pgherd_instance.jobs.transfer.differences.columns import Catalog
-from pgherd_instance.jobs.transfer.differences.verdicts import Finding, Judge, Verdict
+from pgherd_instance.jobs.transfer.differences.verdicts import Judge, NamedVerdict, Verdict
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, first_line
 from pgjobs.differences import Difference
 from pgjobs.transfer import PREFIX
@@ -53,7 +53,7 @@ class Side:
     label: str
     reader: Reader
     found: list[ObjectVerdict] = field(default_factory=list)
-    unread: list[Finding] = field(default_factory=list)
+    unread: list[NamedVerdict] = field(default_factory=list)
 
     def add(self, row: Row, verdict: Verdict, *, is_whole: bool = False) -> None:
         self.found.append(ObjectVerdict(row.address, row.name, verdict, is_whole and not row.is_column))
@@ -79,7 +79,7 @@ class Side:
         self.unread += [(name, verdict) for name in names]
         return None
 
-    def findings(self, explained: Names) -> Iterator[Finding]:
+    def named_verdicts(self, explained: Names) -> Iterator[NamedVerdict]:
         """Leave out the explained objects, and the parts of those that the other side lacks."""
         wholes = {one.address for one in self.found if one.is_whole}
         contents = self.reader.contents(wholes) if wholes else set()
@@ -90,7 +90,7 @@ class Side:
             if one.address not in hidden and (one.is_whole or one.address not in wholes):
                 yield one.name, one.verdict
         known_names = {f"{kind} {identity}" for kind, identity in known}
-        yield from (finding for finding in self.unread if finding[0] not in known_names)
+        yield from (one for one in self.unread if one[0] not in known_names)
 
 
 def compare(
@@ -118,10 +118,10 @@ def compare(
         coming = {catalog << 32 | oid for catalog, oid in later}
         coming |= old.contents(coming)
         source.found = [one for one in source.found if one.address not in coming]
-        added = [one for one in target.findings(()) if one[1] == verdicts.ADDED]
-        others = [one for one in target.findings(explained) if one[1] != verdicts.ADDED]
-        findings = [*source.findings(explained), *added, *others]
-    return verdicts.grouped(link.source.name, findings)
+        added = [one for one in target.named_verdicts(()) if one[1] == verdicts.ADDED]
+        others = [one for one in target.named_verdicts(explained) if one[1] != verdicts.ADDED]
+        judged = [*source.named_verdicts(explained), *added, *others]
+    return verdicts.grouped(link.source.name, judged)
 
 
 def foresee(database: Database) -> list[Difference]:
@@ -140,8 +140,8 @@ def foresee(database: Database) -> list[Difference]:
         for address, (kind, identity) in reader.names(stored).items():
             verdict = verdicts.tablespace(unquoted(stored[address]))
             source.found.append(ObjectVerdict(address, f"{kind} {unquoted(identity)}", verdict))
-        findings = list(source.findings(()))
-    return verdicts.grouped(database.name, findings)
+        judged = list(source.named_verdicts(()))
+    return verdicts.grouped(database.name, judged)
 
 
 def _compare_catalog(catalog: Catalog, source: Side, target: Side, judge: Judge) -> bool:

@@ -13,7 +13,7 @@ from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict
 
 from pgherd_instance.jobs.transfer.differences import verdicts
-from pgherd_instance.jobs.transfer.differences.verdicts import Finding, Verdict
+from pgherd_instance.jobs.transfer.differences.verdicts import NamedVerdict, Verdict
 from pgherd_instance.jobs.transfer.properties import logins, roles
 from pgherd_instance.jobs.transfer.properties.ledger import Outcome
 from pgherd_instance.jobs.transfer.servers import tables
@@ -126,11 +126,11 @@ class Roles:
         target = self.outcome.target
         old = roles.names(source) | {""}
         new = self._at_target[0] | {""}
-        findings: list[Finding] = [(f"role {role}", verdicts.ADDED) for role in new - old]
+        judged: list[NamedVerdict] = [(f"role {role}", verdicts.ADDED) for role in new - old]
         for role in old - new:
             reason = f"The target refuses it: {self.outcome.refusals.get(Key(Kind.ROLE, role), 'unknown reason')}"
             fix = "create it at the target as a superuser, or rename it at the source"
-            findings.append((f"role {role}", Verdict(verdicts.MISSING.what, reason, fix, role not in self.system)))
+            judged.append((f"role {role}", Verdict(verdicts.MISSING.what, reason, fix, role not in self.system)))
         both = old & new
         for key in source.keys() | target.keys():
             is_moved = not key.role and key.kind is Kind.SETTING and key.name in meaningful  # to the database
@@ -140,12 +140,12 @@ class Roles:
                 and source.get(key) != target.get(key)
                 and not is_moved
             ):
-                findings.append((f"role {key.role or 'ALL'}", self._of_key(key, meaningful)))
+                judged.append((f"role {key.role or 'ALL'}", self._of_key(key, meaningful)))
         for role in roles.having(source, "LOGIN") & roles.having(target, "LOGIN"):
-            findings += [(f"role {role}", verdict) for verdict in self._of_password(role)]
-        return verdicts.grouped("", sorted(set(findings)))
+            judged += [(f"role {role}", verdict) for verdict in self._of_password(role)]
+        return verdicts.grouped("", sorted(set(judged)))
 
-    def lost_powers(self) -> Iterator[Finding]:
+    def lost_powers(self) -> Iterator[NamedVerdict]:
         """Yield the part of :meth:`differences` that does not depend on the target."""
         for key in self.outcome.source.keys() - self.outcome.target.keys():
             if key.name in roles.POWERS and key.role not in self.system:
@@ -190,7 +190,7 @@ class Roles:
         """
         found = source.run(OWNERS, tables.ignored(source)).fetchall()
         owners = {owner for owner, *_ in found}
-        findings = []
+        judged = []
         for role in sorted((owners | {*self.logins}) & self._at_target[0] - self._at_target[1] - {*self.system}):
             it = f"role {role}"
             rights = self._rights(role)
@@ -199,10 +199,10 @@ class Roles:
                 consequence = f"Its views, functions and clients cannot use the tables of {', '.join(others)}"
                 fix = f"run GRANT {sql.Identifier(others[0]).as_string()} TO {sql.Identifier(role).as_string()}"
                 fix += " at the source, or grant what it needs and accept this"
-                findings.append((it, Verdict("is no superuser at the target", consequence, fix, needs_acceptance=True)))
+                judged.append((it, Verdict("is no superuser at the target", consequence, fix, needs_acceptance=True)))
             if self._loses(role, "LOGIN"):
                 fix = "rename it at the source, or give its clients another role"
-                findings.append((it, Verdict("owns objects, and cannot log in", WITHOUT["LOGIN"], fix, True)))
+                judged.append((it, Verdict("owns objects, and cannot log in", WITHOUT["LOGIN"], fix, True)))
         for role in sorted(roles.having(self.outcome.source, "BYPASSRLS", "SUPERUSER") - self._at_target[1]):
             is_used = role in owners or role in self.logins or role not in {*self.administrators, self.user}
             rights = self._rights(role)
@@ -210,8 +210,8 @@ class Roles:
             if hides and is_used and Key(Kind.ATTRIBUTE, role, "BYPASSRLS") not in self.outcome.target:
                 fix = "run ALTER ROLE … BYPASSRLS as a superuser at the target"
                 verdict = Verdict("bypasses row security only at the source", WITHOUT["BYPASSRLS"], fix, True)
-                findings.append((f"role {role}", verdict))
-        return verdicts.grouped(source.name, findings)
+                judged.append((f"role {role}", verdict))
+        return verdicts.grouped(source.name, judged)
 
     def _loses(self, role: str, attribute: str) -> bool:
         key = Key(Kind.ATTRIBUTE, role, attribute)

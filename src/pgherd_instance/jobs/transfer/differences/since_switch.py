@@ -49,12 +49,12 @@ def find(links: Sequence[Link]) -> list[Difference]:
     if not recorded.is_set():
         return []
     known = {(database, Key(kind, role, name)) for database, kind, role, name in recorded.get()}
-    found: dict[str, list[verdicts.Finding]] = {}
+    found: dict[str, list[verdicts.NamedVerdict]] = {}
     for database, key in sorted(_differing(links) - known):
         verdict = Verdict(f"{describe(key)} has changed since the switch", CONSEQUENCE, "repeat it on the other side")
         it = f"role {key.role or 'ALL'}" if key.role or not database else f"database {database}"
         found.setdefault(database, []).append((it, verdict))
-    return [one for database, findings in found.items() for one in verdicts.grouped(database, findings)]
+    return [one for database, judged in found.items() for one in verdicts.grouped(database, judged)]
 
 
 def warning(links: Sequence[Link]) -> str:

@@ -26,7 +26,7 @@ class Verdict(NamedTuple):
     needs_acceptance: bool = False
 
 
-Finding = tuple[str, Verdict]
+NamedVerdict = tuple[str, Verdict]
 """The name of an object with a verdict."""
 AFTERWARDS = "at the target after the switch"
 MISSING = Verdict("missing at the target", "Statements that use it fail", f"create it {AFTERWARDS}", True)
@@ -60,10 +60,10 @@ POSITION = Verdict(
 )
 
 
-def grouped(database: str, findings: Iterable[Finding]) -> list[Difference]:
+def grouped(database: str, judged: Iterable[NamedVerdict]) -> list[Difference]:
     """Join the objects that differ in the same way. The user accepts each missing object by itself."""
     groups: dict[tuple[Verdict, str], list[str]] = {}
-    for name, verdict in findings:
+    for name, verdict in judged:
         groups.setdefault((verdict, name if verdict.what == MISSING.what else ""), []).append(name)
     return [
         Difference.of(database, names, one.what, one.consequence, one.fix, needs_acceptance=one.needs_acceptance)

@@ -63,7 +63,7 @@ def resume(target: Database) -> None:
             target.state.suspended_triggers.delete()
 
 
-def findings(request: TransferRequest, source: Database) -> Iterator[Obstacle | str]:
+def check(request: TransferRequest, source: Database) -> Iterator[Obstacle | str]:
     """Try the transfer's kinds of DDL with the triggers that the user cannot silence, and roll that back."""
     firing = [one for one in event_triggers.firing(source.session) if not (one.is_owned or one.name.startswith(PREFIX))]
     if not firing:

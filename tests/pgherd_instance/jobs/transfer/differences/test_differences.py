@@ -74,7 +74,7 @@ def test_settings_roles_and_comments_move_or_wait_for_acceptance(own: Server, lo
         ("role dba", "has SUPERUSER only at the source"),
         ("setting TimeZone", "Europe/Berlin at the source"),
     } <= told(foreseen, needs_acceptance=False)
-    assert ids(survey.run(move.request).findings.differences) == ids(foreseen)
+    assert ids(survey.run(move.request).result.differences) == ids(foreseen)
     assert ("bob",) not in run(local, "postgres", ROLES)
 
     assert f"--accept {ids(foreseen)[0]}" in move.reach("ready")

@@ -24,9 +24,9 @@ WRITE = "UPDATE accounts SET balance = 1"
 
 def test_the_check_says_what_a_way_back_needs(local: Server, service: Server, directory: Path) -> None:
     move = Move.of(local, service, directory, new_shop(service))
-    findings = preflight.run(move.transfer(address=""))
-    assert findings.obstacles == []
-    assert [note for note in findings.notes if "--way-back" in note and "--address" in note]
+    result = preflight.run(move.transfer(address=""))
+    assert result.obstacles == []
+    assert [note for note in result.notes if "--way-back" in note and "--address" in note]
     assert "--no-way-back" in preflight.run(move.transfer(way_back=True)).obstacles[0]
 
 

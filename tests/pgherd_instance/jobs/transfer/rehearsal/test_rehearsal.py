@@ -197,18 +197,16 @@ def test_the_check_tries_the_definitions(service: Server, local: Server, directo
     shop = new_shop(service, "CREATE VIEW syncs AS SELECT wal_sync FROM pg_stat_wal; CREATE VIEW more AS TABLE syncs")
     run(service, shop, "CREATE ROLE clerk; CREATE POLICY own ON accounts TO clerk USING (true)")
     move = Move.of(local, service, directory, shop)
-    findings = preflight.run(move.transfer())
-    (obstacle,) = findings.obstacles
+    result = preflight.run(move.transfer())
+    (obstacle,) = result.obstacles
     assert obstacle.startswith("VIEW more in schema public, VIEW syncs in schema public in database")
     assert 'column "wal_sync" does not exist' in obstacle
-    assert any(
-        note.endswith("were tried in a scratch database; the worker tries the other 1") for note in findings.notes
-    )
+    assert any(note.endswith("were tried in a scratch database; the worker tries the other 1") for note in result.notes)
     assert scratch_databases(local) == []
     assert run(local, "postgres", "SELECT 1 FROM pg_roles WHERE rolname = 'clerk'") == []
     accept_refusals(move, obstacle)
     assert preflight.run(move.transfer()).obstacles == []
-    assert any("the definitions could not be tried" in note for note in survey.run(move.request).findings.notes)
+    assert any("the definitions could not be tried" in note for note in survey.run(move.request).result.notes)
 
 
 @pytest.mark.long

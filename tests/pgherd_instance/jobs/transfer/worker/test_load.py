@@ -60,11 +60,11 @@ def test_the_check_counts_connections_and_tables(service: Server, local: Server,
     with contextlib.ExitStack() as stack:
         run(service, "postgres", "ALTER ROLE master CONNECTION LIMIT 6")
         stack.callback(run, service, "postgres", "ALTER ROLE master CONNECTION LIMIT -1")
-        findings = preflight.run(move.transfer())
-    assert [obstacle.partition("To fix: ")[2] for obstacle in findings.obstacles] == [
+        result = preflight.run(move.transfer())
+    assert [obstacle.partition("To fix: ")[2] for obstacle in result.obstacles] == [
         "ALTER ROLE master CONNECTION LIMIT 7"
     ]
-    assert any("in 100 tables take about 4 s" in note for note in findings.notes), findings.notes
+    assert any("in 100 tables take about 4 s" in note for note in result.notes), result.notes
 
 
 @pytest.mark.long

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pgdiagnosis.migration.findings import findings
 from pgdiagnosis.migration.measurements import Measurements, Record
+from pgdiagnosis.migration.verdicts import judge_statements
 
 FROM_10_TO_11 = [
     Record(10, 7, "3/45", is_error=False, message="statement: UPDATE orders SET n = 1"),
@@ -25,7 +25,7 @@ FROM_10_TO_11 = [
 )
 def test_extra_disk_counts_from_the_start_of_the_statement(sizes, growth):
     measured = Measurements(relations={}, files={}, spans=[], wal=[], disk=sizes)
-    assert [finding.disk for finding in findings(FROM_10_TO_11, measured, 1)] == [growth]
+    assert [judged.disk for judged in judge_statements(FROM_10_TO_11, measured, 1)] == [growth]
 
 
 @pytest.mark.parametrize(
@@ -42,4 +42,4 @@ def test_locks_of_dynamic_sql_are_unknown_if_no_sample_saw_one(statements, verdi
     start, end = FROM_10_TO_11
     records = [one for text in statements for one in (start._replace(message=f"statement: {text}"), end)]
     measured = Measurements(relations={}, files={}, spans=[], wal=[], disk=[])
-    assert findings(records, measured, 1)[-1].verdict == verdict
+    assert judge_statements(records, measured, 1)[-1].verdict == verdict

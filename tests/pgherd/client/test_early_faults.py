@@ -10,8 +10,8 @@ import pytest
 from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.certificates import make_pair, server_extensions
 from pgherd.cli.promote import changed_parameters
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import validate_object
 from pgherd.errors import ManifestError
 from pgherd.facts.secret import Secret
 from pgherd.observe.certificate_trial import tls_files, unloadable
@@ -38,7 +38,7 @@ def with_script(sql: str) -> dict[str, Any]:
     ],
 )
 def test_validate_names_the_fix(spec: dict[str, Any], words: str) -> None:
-    found = findings(Document(manifest(**spec), {}))
+    found = validate_object(Document(manifest(**spec), {}))
     assert words in "\n".join(map(str, (*found.faults, *found.warnings, *found.skipped)))
 
 

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Findings:
+class Validation:
     """Result of validating an object.
 
     * ``faults``: errors that make it unusable
@@ -54,32 +54,34 @@ class Findings:
     skipped: tuple[Fault, ...] = ()
 
 
-def findings(document: Document, config: OperatorConfiguration | None = None, *, created: bool = False) -> Findings:
+def validate_object(
+    document: Document, config: OperatorConfiguration | None = None, *, created: bool = False
+) -> Validation:
     """Validate one object. For foreign kinds, only check that it is an object with a name.
 
     ``created`` marks an existing cluster, which may keep values that are invalid for new ones.
     """
     obj = document.content
     if not isinstance(obj, Mapping):
-        return Findings((Fault("", "is not an object", "write a mapping: apiVersion, kind, metadata, spec"),))
+        return Validation((Fault("", "is not an object", "write a mapping: apiVersion, kind, metadata, spec"),))
     if _is_values_file(obj):
         fix = "convert it with pgherd helm-values"
-        return Findings((Fault("", "is a values file of the Zalando chart, not an object", fix),))
+        return Validation((Fault("", "is a values file of the Zalando chart, not an object", fix),))
     if missing := tuple(_missing(obj)):
-        return Findings((*document.repeated, *missing))
+        return Validation((*document.repeated, *missing))
     if fault := type_fault(obj):
-        return Findings((*document.repeated, fault))
+        return Validation((*document.repeated, fault))
     if oversized := tuple(object_faults(obj)):
-        return Findings(oversized)
+        return Validation(oversized)
     kind = str(obj["kind"])
     if (is_ours(obj) or is_configuration(obj)) and (template := helm_expression(obj)):
-        return Findings((template,))
+        return Validation((template,))
     try:
         result = _of_kind(obj, config or default_configuration(), created=created)
     except ManifestError as error:
-        result = Findings(error.faults)
+        result = Validation(error.faults)
     named = {fault.path for fault in result.faults}
-    return Findings(
+    return Validation(
         (*document.repeated, *_without_templates(result.faults)),
         (
             *document.misread,
@@ -113,7 +115,7 @@ def _missing(obj: Mapping[str, Any]) -> Iterator[Fault]:
         yield Fault("metadata.name", "is required", "name the object")
 
 
-def _of_kind(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: bool) -> Findings:
+def _of_kind(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: bool) -> Validation:
     kind = str(obj["kind"])
     if kind == "postgresql":
         return _postgresql(obj, config, created=created)
@@ -130,18 +132,18 @@ def _of_kind(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: 
         warnings += _unknown_options(content) if kind == CONFIG_MAP else []
         notes = etcd_notes(settings)
         placed = (tuple(_placed(fault, prefix) for fault in found) for found in (faults, notes))
-        return Findings(next(placed), tuple(warnings), next(placed))
-    return Findings()
+        return Validation(next(placed), tuple(warnings), next(placed))
+    return Validation()
 
 
-def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: bool) -> Findings:
+def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: bool) -> Validation:
     from pgherd.client.manifests.offline import all_manifests, offline_context
     from pgherd.desired.advice.advice import advice
     from pgherd.desired.patroni.unusable_parameters import unusable_parameters
 
     manifest = parse_postgresql(obj)
     if oversized := too_large(manifest):
-        return Findings(tuple(oversized))
+        return Validation(tuple(oversized))
     faults = list(dict.fromkeys([*name_faults(manifest, config), *check_postgresql(manifest, config, created=created)]))
     faults += [*useless_switches(obj), *metadata_faults(obj)]
     context = offline_context(manifest, config)
@@ -158,10 +160,10 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
     warnings += time_zone_warnings(manifest)
     for fault, is_certain in _database_faults(context):
         (skipped if is_certain else warnings).append(fault)
-    return Findings(tuple(faults), tuple(warnings), skipped=tuple(skipped))
+    return Validation(tuple(faults), tuple(warnings), skipped=tuple(skipped))
 
 
-def _postgres_database(obj: Mapping[str, Any]) -> Findings:
+def _postgres_database(obj: Mapping[str, Any]) -> Validation:
     """An unusable name is only a warning, because the cluster may assign another."""
     from pgherd.desired.tenants.checks import name_problem, request_faults
     from pgherd.desired.tenants.offer import default_name
@@ -170,7 +172,7 @@ def _postgres_database(obj: Mapping[str, Any]) -> Findings:
     name = default_name(Key(manifest.metadata.namespace or "default", manifest.metadata.name))
     problem, fix = name_problem(name), "change it, unless the cluster's spec.tenants.assign has another name"
     warning = Fault("metadata.name", f"gives the database the name {name}, which {problem}", fix)
-    return Findings(tuple(request_faults(manifest)), (warning,) if problem else ())
+    return Validation(tuple(request_faults(manifest)), (warning,) if problem else ())
 
 
 def _script_faults(context: Context) -> Iterator[Fault]:

@@ -43,7 +43,7 @@ class Lock(Struct, frozen=True):
     rows: int | None = None
 
 
-class Finding(Struct, frozen=True, kw_only=True):
+class JudgedStatement(Struct, frozen=True, kw_only=True):
     """A statement without its constants. Equal ones are added up in ``calls``, ``seconds`` and ``wal``."""
 
     verdict: Verdict
@@ -60,8 +60,8 @@ class Finding(Struct, frozen=True, kw_only=True):
     advice: str = ""
 
 
-def findings(records: Iterable[Record], measured: Measurements, max_wait: float) -> list[Finding]:
-    """Return a finding for each distinct statement, in the order of their first calls."""
+def judge_statements(records: Iterable[Record], measured: Measurements, max_wait: float) -> list[JudgedStatement]:
+    """Return a verdict for each distinct statement, in the order of their first calls."""
     steps = steps_of(records)
     holds = holds_of(steps, measured, max_wait / 2)
     own: dict[Step, list[Hold]] = defaultdict(list)
@@ -70,11 +70,11 @@ def findings(records: Iterable[Record], measured: Measurements, max_wait: float)
     rewrites, names = _rewrites(steps, measured, own), {relation.name for relation in measured.relations.values()}
     long_holds = [hold for hold in holds if hold.end - hold.start > max_wait / 2]
     opaque = set(opaque_steps(steps, measured.opaque or ()))
-    found: dict[tuple[str, Verdict, str], Finding] = {}
+    found: dict[tuple[str, Verdict, str], JudgedStatement] = {}
     for step in steps:
         locks = _locks(step, own.get(step, ()), max_wait)
         verdict = _verdict(step, locks, long_holds, max_wait, is_opaque=step in opaque)
-        finding = Finding(
+        judged = JudgedStatement(
             verdict=verdict,
             statement=step.text,
             seconds=round(step.seconds, 3),
@@ -87,7 +87,7 @@ def findings(records: Iterable[Record], measured: Measurements, max_wait: float)
             advice=_advice(step, verdict, locks),
         )
         key = (step.text, verdict, step.error)
-        found[key] = _sum(found[key], finding) if key in found else finding
+        found[key] = _sum(found[key], judged) if key in found else judged
     return list(found.values())
 
 
@@ -176,7 +176,7 @@ def _growth(totals: Sequence[tuple[float, int]], step: Step) -> int:
     return max(during) - min(totals[first][1], during[0]) if during else 0
 
 
-def _sum(earlier: Finding, later: Finding) -> Finding:
+def _sum(earlier: JudgedStatement, later: JudgedStatement) -> JudgedStatement:
     worst = max(earlier, later, key=lambda one: max((lock.seconds for lock in one.locks), default=0))
     return replace(
         worst,

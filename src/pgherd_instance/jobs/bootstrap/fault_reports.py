@@ -1,4 +1,4 @@
-"""Puts the findings of a primary on the pod, where the operator reads them for the cluster's status.
+"""Puts the faults that a primary has found on the pod, where the operator reads them for the cluster's status.
 
 They are stored first. If the API server does not take them, the supervisor runs ``publish-findings`` until it does.
 """
@@ -30,14 +30,14 @@ def report(annotation: str, problems: Mapping[str, Sequence[str]]) -> None:
     publish(annotation, short)
 
 
-def publish(annotation: str, findings: Mapping[str, Sequence[str]]) -> None:
-    """Publish database → its findings. Removes an earlier annotation if there are none."""
-    if not connection.patroni_file().exists() or not (findings or exist(annotation)):
+def publish(annotation: str, faults: Mapping[str, Sequence[str]]) -> None:
+    """Publish database → its faults. Removes an earlier annotation if there are none."""
+    if not connection.patroni_file().exists() or not (faults or exist(annotation)):
         return
     user.become_owner(connection.patroni_file())
     with lock.locked(_unpublished().with_name("lock")):
         _unpublished().touch()
-        whole_files.write(_file(annotation), json.dumps(dict(list(findings.items())[:MOST])))
+        whole_files.write(_file(annotation), json.dumps(dict(list(faults.items())[:MOST])))
     main(())
 
 
@@ -47,24 +47,24 @@ def exist(annotation: str) -> bool:
 
 
 def main(_: Sequence[str]) -> int:
-    """``publish-findings``: return 0 if the annotations match the stored findings."""
-    # Imported on demand: it takes half a second, and normally there are no findings.
+    """``publish-findings``: return 0 if the annotations match the stored faults."""
+    # Imported on demand: it takes half a second, and normally there are no faults.
     from pgherd_instance.dcs.client import Dcs
 
     dcs = Dcs(connection.patroni())
     with lock.locked(_unpublished().with_name("lock")):
         for file in sorted(_unpublished().parent.glob("*.json")):
-            findings = json.loads(file.read_text())
-            if not dcs.annotate(PREFIX + file.stem, findings):
+            faults = json.loads(file.read_text())
+            if not dcs.annotate(PREFIX + file.stem, faults):
                 return 1
-            if not findings:
+            if not faults:
                 file.unlink()
         _unpublished().unlink(missing_ok=True)
     return 0
 
 
 def _unpublished() -> Path:
-    return supervision.unpublished_findings(connection.patroni_file())
+    return supervision.unpublished_faults(connection.patroni_file())
 
 
 def _file(annotation: str) -> Path:
