@@ -218,7 +218,7 @@ def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: floa
 
 
 def _archived_before(segment: Segment, archiver: str) -> str | None:
-    """Return how far the server has got with its backlog. Later files do not bring a lost segment closer."""
+    """Return the server's progress with the WAL up to the awaited file. Archiving later files is no progress."""
     with suppress(ServerError):
         return min(server.last_archived(archiver), str(segment)) if archiver else None
     return None

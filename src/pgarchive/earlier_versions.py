@@ -36,7 +36,7 @@ def expired(
 
 
 def _is_shared(variables: Mapping[str, str]) -> bool:
-    """The earlier version may be the current one of another cluster with this path."""
+    """True if another cluster uses this path. The earlier version may be its current one."""
     root = open_store(record.without_version(variables))
     stored = record.read(root)
     return bool(stored and record.sharers(root, stored))

@@ -152,7 +152,10 @@ def _unguarded(store: Store) -> Sequence[Store]:
 
 
 def _is_of_another_user(store: Store) -> bool:
-    """A restore as root would create directories that the archive's owner can neither read nor write."""
+    """True if another user of the system owns the archive's directory.
+
+    A restore as root would create directories that the archive's owner can neither read nor write.
+    """
     with suppress(OSError):
         return isinstance(store, DirectoryStore) and Path(str(store), BACKUP_DIRECTORY).stat().st_uid != os.geteuid()
     return False

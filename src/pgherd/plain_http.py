@@ -32,7 +32,7 @@ class Origin:
 
     @classmethod
     def of(cls, url: str) -> Origin:
-        """Raises ValueError. Its message omits the URL, which may have a password."""
+        """Parse a URL. Raises ValueError. Its message omits the URL, which may have a password."""
         parts = urlsplit(url)
         if parts.scheme not in _PORTS:
             raise ValueError("the URL begins with neither https:// nor http://")

@@ -38,7 +38,10 @@ async def _create(kube: Kube, step: CreateOperation) -> None:
 
 
 async def _protect(kube: Kube, step: ProtectOperation) -> None:
-    """Raises Conflict if the operation has changed, as it does when its deletion is requested."""
+    """Write the operation's finalizers, and then its status.
+
+    Raises Conflict if the operation has changed, as it does when its deletion is requested.
+    """
     ref, version = POSTGRES_OPERATIONS.at(step.namespace, step.name), step.resource_version
     with suppress(NotFound):
         try:

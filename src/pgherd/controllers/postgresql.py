@@ -124,7 +124,10 @@ class Controller:
                 self.queue.add(key, Priority.RESYNC if change.initial else Priority.CHANGE)
 
     def _follow_deletions(self, change: Change) -> None:
-        """A teardown ends when the cluster returns. A restore of its namespace begins with the claims."""
+        """Track the deleted clusters.
+
+        A teardown ends when the cluster returns. A restore of its namespace begins with the claims.
+        """
         is_new_claim = change.resource is CLAIMS and change.old is None and change.new is not None
         for key in change.clusters:
             if isinstance(change.old, PostgresqlResource) and change.new is None:

@@ -62,7 +62,7 @@ class Reporter:
     """The failures that the last pass has reported."""
 
     def evict(self, key: Key) -> None:
-        """The cluster is gone, or another operator's."""
+        """Forget a cluster that is gone, or that belongs to another operator."""
         self.gaps.pop(key, None)
         self.failed.pop(key, None)
 

@@ -58,16 +58,16 @@ class RollCall:
     async def _is_well(self, key: Key) -> bool:
         """True if each Patroni can query its server, and no pooler reports that it cannot reach the primary."""
         for address in self.addresses.get(key, ()):
-            if (await _head(address, self.port, _MEMBER_REQUEST)).split()[1:2] != [b"200"]:
+            if (await _first_bytes(address, self.port, _MEMBER_REQUEST)).split()[1:2] != [b"200"]:
                 return False
         for gate in self.gates.get(key, ()):
-            if _CUT_OFF.search(await _head(gate.address, gate.port, _GATE_REQUEST)):
+            if _CUT_OFF.search(await _first_bytes(gate.address, gate.port, _GATE_REQUEST)):
                 return False
         return True
 
 
-async def _head(address: str, port: int, request: bytes) -> bytes:
-    """Return the beginning of the answer, or nothing. Only its head is needed, and an HTTP client costs more."""
+async def _first_bytes(address: str, port: int, request: bytes) -> bytes:
+    """Return the first bytes of the response, or nothing. They suffice, and an HTTP client would cost more."""
     try:
         async with asyncio.timeout(TIMEOUT):
             reader, writer = await asyncio.open_connection(address, port)

@@ -87,7 +87,10 @@ def _pod_template(ctx: Context) -> Manifest:
 
 
 def _pod_security(ctx: Context) -> Manifest:
-    """An adopted image that has only run as its own user may not work as another one."""
+    """Return the security settings of the backup's pod.
+
+    An adopted image that has only run as its own user may not work as another one.
+    """
     keeps_user = ctx.inherited.backup_image_without_user == ctx.config.logical_backup.logical_backup_docker_image
     return {} if keeps_user and not is_restricted(ctx) else pod_security(ctx)
 

@@ -59,12 +59,15 @@ class SourceServer:
 
 @dataclass(frozen=True)
 class Alive(Unknown):
-    """A source that cannot be asked, but gives the sign of life in ``reason``."""
+    """A source that cannot be asked, but still shows that it runs. ``reason`` is the evidence."""
 
 
 @dataclass(frozen=True)
 class Silent(Unknown):
-    """A source without a present sign of life. ``may_archive``: its archive has not been silent for long enough."""
+    """A source with no evidence that it runs.
+
+    ``may_archive`` is true until its archive has been silent for long enough.
+    """
 
     may_archive: bool = False
 

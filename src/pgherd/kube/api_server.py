@@ -26,7 +26,7 @@ class Proxy:
 
     @classmethod
     def of(cls, url: str) -> Proxy:
-        """Raises ValueError."""
+        """Parse a proxy's URL. Raises ValueError."""
         parts = urlsplit(url)
         if parts.scheme not in _PROXY_PORTS or not parts.hostname:
             raise ValueError

@@ -64,7 +64,10 @@ def expiry(tls: Tls, certificates: Mapping[str, Secret], authorities: Mapping[st
 
 
 def _end_of_chain(certificate: Mapping[str, Any], known: Iterable[Mapping[str, Any]]) -> float:
-    """A bundle may have unrelated CAs, and the previous certificate of a renewed one."""
+    """Return the earliest expiry in the certificate's chain.
+
+    A bundle may have unrelated CAs, and the previous certificate of a renewed one.
+    """
     newest = {one["subject"]: one for one in sorted(known, key=_end)}
     chain = [certificate]
     while issuer := newest.pop(chain[-1]["issuer"], None):

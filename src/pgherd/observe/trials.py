@@ -259,7 +259,7 @@ class _Attempt:
 
 
 def kind_of_error(error: Exception) -> ObstacleKind:
-    """An error is transient unless it is known to last."""
+    """Classify an error of a trial. It is transient unless it is known to last."""
     is_forbidden = isinstance(error, Forbidden) and error.code != HTTPStatus.UNAUTHORIZED
     lacks_privilege = isinstance(error, DatabaseError) and error.sqlstate == INSUFFICIENT_PRIVILEGE
     is_lasting = is_forbidden or lacks_privilege or isinstance(error, _ReplicasDown)

@@ -116,7 +116,10 @@ def _awaited(step: Step, before: Observed, now: Observed) -> tuple[str, ...]:
 
 
 def _lost_pod(member: str, before: Observed, now: Observed) -> str:
-    """A volume outlasts its pod, so this also covers a lost volume. A pod that only terminates may still finish."""
+    """Return why the member's pod can no longer finish the step; empty if it can.
+
+    A volume outlasts its pod, so this also covers a lost volume. A pod that only terminates may still finish.
+    """
     uids = {one.uid for one in before.instances if one.name == member}
     instance = next((one for one in now.instances if one.uid in uids), None)
     if instance is None:

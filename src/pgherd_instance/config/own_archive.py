@@ -36,7 +36,7 @@ class MissingDirectory:
     landmark: str
 
     def create(self) -> None:
-        """Raises OSError."""
+        """Create the archive's directory. Raises OSError."""
         os.stat(self.landmark)
         Path(self.path).mkdir(mode=0o700, parents=True, exist_ok=True)
 

@@ -91,7 +91,10 @@ def _while_exists(marker: Path, command: str) -> list[str]:
 
 
 def _finish_switch(layout: VolumeLayout) -> list[str]:
-    """Due on a primary after a failed attempt. A promotion starts the first one."""
+    """Return the command that finishes a switch, if an attempt has failed on this primary.
+
+    A promotion starts the first attempt.
+    """
     is_due = lock.needs_finishing(layout.directory) and not (layout.data / "standby.signal").exists()
     return [POD, "finish-upgrade"] if is_due else []
 

@@ -32,7 +32,7 @@ class VolumeOwner(NamedTuple):
             return None
 
     def write(self, file: Path) -> None:
-        """Raises OSError."""
+        """Store the owner durably. Raises OSError."""
         whole_files.write_durably(file, json.dumps(self._asdict()))
 
     def was_restored_since(self, earlier: VolumeOwner) -> bool:

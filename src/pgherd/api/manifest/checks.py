@@ -52,7 +52,14 @@ def check_postgresql(postgresql: Postgresql, config: OperatorConfiguration, *, c
         new = (*new_name_faults(postgresql.name), *_switched_off(postgresql, config), *_sources(postgresql))
     always = (*_roles(postgresql), *_containers(postgresql), *_extensions(postgresql))
     sections = (*service_faults(postgresql), *pooler_faults(postgresql), *_backup(postgresql), *_delay(postgresql))
-    return [*always, *sections, *new, *_quantities(postgresql), *_protection(postgresql), *_copy(postgresql, config)]
+    return [
+        *always,
+        *sections,
+        *new,
+        *_quantities(postgresql),
+        *_protection(postgresql),
+        *_copy_faults(postgresql, config),
+    ]
 
 
 def _protection(postgresql: Postgresql) -> Iterator[Fault]:
@@ -104,8 +111,8 @@ def _backup(postgresql: Postgresql) -> Iterator[Fault]:
             yield Fault(f"spec.env[{index}].name", problem, "remove one of them", shown(name))
 
 
-def _copy(postgresql: Postgresql, config: OperatorConfiguration) -> Iterator[Fault]:
-    """If variables place the first archive, the pod compares the two."""
+def _copy_faults(postgresql: Postgresql, config: OperatorConfiguration) -> Iterator[Fault]:
+    """Yield the faults of ``spec.backup.copy``. If variables place the first archive, the pod compares the two."""
     backup = postgresql.spec.backup
     if backup is None or (copy := backup.copy_) is None:
         return

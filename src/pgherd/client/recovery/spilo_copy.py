@@ -61,13 +61,16 @@ def with_archive_variables(manifest: Object, container: Object, names: Collectio
     ``names`` are those in its environment. Raises PgherdError for a credential that would have to be spelled out.
     """
     own = manifest["spec"].get("env") or []
-    added = {entry["name"]: entry for entry in _for_the_source({one["name"] for one in own}, container, names)}
+    added = {entry["name"]: entry for entry in _clone_variables({one["name"] for one in own}, container, names)}
     env = [*(entry for entry in own if entry["name"] not in added), *added.values()]
     return {**manifest, "spec": {**manifest["spec"], **({"env": env} if env else {})}}
 
 
-def _for_the_source(in_manifest: Collection[str], container: Object, names: Collection[str]) -> Iterator[Object]:
-    """Kubernetes resolves ``$(NAME)`` in ``spec.env`` only for ``envFrom`` and earlier entries."""
+def _clone_variables(in_manifest: Collection[str], container: Object, names: Collection[str]) -> Iterator[Object]:
+    """Yield the source's archive variables with the prefix ``CLONE_``.
+
+    Kubernetes resolves ``$(NAME)`` in ``spec.env`` only for ``envFrom`` and earlier entries.
+    """
     entries: Mapping[str, Object] = {entry["name"]: entry for entry in container.get("env") or ()}
     from_sources = sorted(set(names) - entries.keys()) if container.get("envFrom") else []
     for name in filter(_OF_ARCHIVE.fullmatch, [*from_sources, *entries]):

@@ -181,7 +181,10 @@ class Watch:
         return written
 
     def _require_edit(self, state: State) -> None:
-        """Other users' requests have their own messages. A switch that has begun may complete anyway."""
+        """Raise PgherdError if this command's edit was undone.
+
+        Other users' requests have their own messages. A switch that has begun may complete anyway.
+        """
         if self._edit is not None and self._edit.warning:
             try:
                 self._edit.require_in(state.resource)

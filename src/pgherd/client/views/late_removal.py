@@ -20,7 +20,7 @@ def late_removal_notes(before: Spec, after: Spec) -> Iterator[str]:
     for kind, section in _SECTIONS.items():
         if _policy(before, kind) != KEEP or (policy := _policy(after, kind)) == KEEP:
             continue
-        if names := sorted(_names(before, section) - _names(after, section)):
+        if names := sorted(_names_in_use(before, section) - _names_in_use(after, section)):
             problem = f"spec.removal.{kind} does not {policy} the {kind} that this edit removes ({', '.join(names)})"
             yield f"{problem}. Set it first, and remove them in a later edit"
 
@@ -29,8 +29,11 @@ def _policy(spec: Spec, kind: str) -> str:
     return (spec.get("removal") or {}).get(kind) or KEEP
 
 
-def _names(spec: Spec, section: str) -> set[str]:
-    """A prepared database also stands for its roles. An assigned database stays in use."""
+def _names_in_use(spec: Spec, section: str) -> set[str]:
+    """Return the names that this section uses.
+
+    A prepared database also stands for its roles. An assigned database stays in use.
+    """
     prepared = spec.get("preparedDatabases") or ()
     if section == "users":
         return {*(spec.get(section) or ()), *(f"those of {name}" for name in prepared)}

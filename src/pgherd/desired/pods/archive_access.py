@@ -34,7 +34,10 @@ def may_archive(ctx: Context) -> bool:
 
 
 def archive_access(ctx: Context) -> ArchiveAccess:
-    """Return it, without the Secrets of the database, its certificates and etcd. Raises ManifestError."""
+    """Return what a pod needs to read the archive.
+
+    It omits the Secrets of the database, its certificates and etcd. Raises ManifestError.
+    """
     tls = certificates(ctx)
     certificate_paths = ("/etcd/", *(tls.secrets if tls else ()))
     return ArchiveAccess(

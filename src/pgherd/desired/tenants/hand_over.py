@@ -53,7 +53,10 @@ def _members(offer: Offer, role: OwnedRole) -> list[RoleGrant]:
 
 
 def _reassignments(owner: str, others: tuple[OtherOwner, ...]) -> Iterator[str]:
-    """``REASSIGN OWNED`` also takes the role's own databases, so they are given back."""
+    """Yield the SQL that gives each role's objects to the owner.
+
+    ``REASSIGN OWNED`` also takes the role's own databases, so they are given back.
+    """
     for other in others:
         role = identifier(other.role)
         returns = (f" ALTER DATABASE {identifier(name)} OWNER TO {role};" for name in other.databases)

@@ -76,7 +76,10 @@ def lineage_of(observed: Observed, ctx: Context, uid: str) -> Lineage:
 
 
 def _past(record: Record | None, uid: str, reviewed: str | None) -> Past | None:
-    """A record that was copied from another cluster names that one's partner."""
+    """Return the recorded turn and partner; None if the user has reviewed that turn.
+
+    A record that was copied from another cluster names that one's partner.
+    """
     if record is None or reviewed == str(record.turn):
         return None
     return Past(record.turn, record.partner if record.cluster == uid else "")

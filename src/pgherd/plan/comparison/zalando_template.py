@@ -78,10 +78,10 @@ def _environment(current: Sequence[Fields], desired: Sequence[Fields]) -> Iterat
             or name not in desired_variables
             or _value(current_variables[name]) != _value(desired_variables[name])
         ):
-            yield f"env {name}{_sections(current_variables.get(name), desired_variables.get(name))}"
+            yield f"env {name}{_differing_sections(current_variables.get(name), desired_variables.get(name))}"
 
 
-def _sections(current: Fields | None, desired: Fields | None) -> str:
+def _differing_sections(current: Fields | None, desired: Fields | None) -> str:
     """Name the sections in which two ``SPILO_CONFIGURATION`` differ, because no plan shows that variable's value."""
     if current is None or desired is None or desired["name"] != _CONFIGURATION:
         return ""

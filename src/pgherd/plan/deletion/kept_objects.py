@@ -27,7 +27,7 @@ KINDS = ("PersistentVolumeClaim", "Secret")
 def plan_kept_objects(observed: Observed, config: OperatorConfiguration) -> Iterator[PatchObject]:
     """Remove the references to owners that are deleted together with the cluster."""
     keeper = "spec.deletionProtection" if is_protected(observed.resource) else "the configuration"
-    for kind, view in _kept(observed, config):
+    for kind, view in _surviving_objects(observed, config):
         metadata = view.metadata
         remaining = [owner for owner in metadata.owner_references if not _must_go(owner, observed)]
         if len(remaining) == len(metadata.owner_references) or metadata.deleting:
@@ -43,8 +43,11 @@ def plan_kept_objects(observed: Observed, config: OperatorConfiguration) -> Iter
         )
 
 
-def _kept(observed: Observed, config: OperatorConfiguration) -> list[tuple[str, View]]:
-    """Pods stay with their StatefulSet. Operations and the history belong to one resource."""
+def _surviving_objects(observed: Observed, config: OperatorConfiguration) -> list[tuple[str, View]]:
+    """Return the objects that outlive the cluster.
+
+    Pods stay with their StatefulSet. Operations and the history belong to one resource.
+    """
     deleted = {kind for group in groups(observed, config) for kind in group.kinds}
     kinds = {*KINDS, *deleted} - ({"Pod", "PostgresOperation"} if is_protected(observed.resource) else deleted)
     found = members_of(Group(tuple(sorted(kinds))), observed, config)

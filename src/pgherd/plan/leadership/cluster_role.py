@@ -92,7 +92,10 @@ def record_step(cluster: Cluster, record: Record, reason: str, hands_to: str = "
 
 
 def _addresses(observed: Observed) -> tuple[str, ...]:
-    """The leader comes first, because only the member that gets a patch from etcd acts on it at once."""
+    """Return the addresses of the running members.
+
+    The leader comes first, because only the member that gets a patch from etcd acts on it at once.
+    """
     return tuple(one.address for one in sorted(observed.instances, key=lambda one: not one.is_leader) if one.running)
 
 
@@ -154,11 +157,14 @@ def _while_waiting(
     elif change is not None and change.promotes and decision.record is not None:
         yield _blocked(cluster, change, obstacle or _of_standby(cluster, decision.action, decision.record))
     elif change is not None:
-        yield _blocked(cluster, change, obstacle or _of_primary(cluster, decision.action))
+        yield _blocked(cluster, change, obstacle or _why_still_primary(cluster, decision.action))
 
 
 def _blocked(cluster: Cluster, change: RoleChange, because: str) -> Blocked:
-    """The user is needed if the change would be refused even after the other cluster has taken its new role."""
+    """Report a promotion or demotion that cannot run yet.
+
+    The user is needed if the change would be refused even after the other cluster has taken its new role.
+    """
     observed = cluster.observed
     if not change.promotes:
         what = f"following {source_name(observed, cluster.context)}".strip()
@@ -171,7 +177,7 @@ def _no_leader(change: RoleChange) -> str:
     return "the standby cluster has no healthy leader" if change.promotes else "there is no healthy primary"
 
 
-def _of_primary(cluster: Cluster, action: Action) -> str:
+def _why_still_primary(cluster: Cluster, action: Action) -> str:
     """Say why a primary keeps its role."""
     source, name = cluster.observed.source, source_name(cluster.observed, cluster.context)
     force = f"pgherd demote {cluster.observed.key.name} --follow {name} --force"

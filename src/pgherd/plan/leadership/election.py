@@ -83,7 +83,10 @@ def needs_parallel_start(observed: Observed) -> bool:
 
 
 def _has_no_readable_data(instance: Instance) -> bool:
-    """A member with a damaged control file stays in this state, and never reports."""
+    """True if Patroni reports no data and a stopped server.
+
+    A member with a damaged control file stays in this state, and never reports.
+    """
     return instance.status is not None and (instance.status.role, instance.status.state) == ("uninitialized", "stopped")
 
 

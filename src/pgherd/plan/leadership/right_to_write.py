@@ -130,7 +130,10 @@ def forced_demotion(own: Own, source: Source) -> Record:
 
 
 def _own_record(own: Own, source: Source) -> Record:
-    """A record of another manifest was copied or restored. It still protects the commits, but gives no right."""
+    """Return this cluster's record of the right to write.
+
+    A record of another manifest was copied or restored. It still protects the commits, but gives no right.
+    """
     record = own.record or Record(own.uid)
     if record.cluster != own.uid:
         record = Record(own.uid, record.turn, end=record.end, witnesses=record.witnesses, consent=own.consent)

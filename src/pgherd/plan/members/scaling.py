@@ -150,7 +150,7 @@ def _needs_standby(observed: Observed) -> str:
 
 def _is_needed(observed: Observed, last: int, desired: int) -> str:
     """Object if removing member ``last`` would leave fewer healthy copies than desired; otherwise return empty."""
-    healthy = {instance.ordinal for instance in observed.instances if _is_copy(instance)}
+    healthy = {instance.ordinal for instance in observed.instances if _is_current_copy(instance)}
     if last not in healthy or len(healthy) > desired:
         return ""
     name = observed.key.name
@@ -158,8 +158,8 @@ def _is_needed(observed: Observed, last: int, desired: int) -> str:
     return f"scaling down would remove healthy member {name}-{last} while {unhealthy} is unhealthy"
 
 
-def _is_copy(instance: Instance) -> bool:
-    """A replica that runs without receiving WAL lacks the latest commits."""
+def _is_current_copy(instance: Instance) -> bool:
+    """True if the member leads or streams. A replica that receives no WAL lacks the latest commits."""
     return instance.is_healthy and (instance.is_leader or instance.streams)
 
 
@@ -185,7 +185,7 @@ def _cure_when_awake(cluster: Cluster) -> str:
 def _cure_of_successor(cluster: Cluster, staying: int) -> str:
     """Return the cure if none of the ``staying`` lowest members can lead. One that copies its data needs none."""
     for one in cluster.observed.instances:
-        if one.ordinal < staying and not _is_copy(one):
+        if one.ordinal < staying and not _is_current_copy(one):
             is_copying = one.member is not None and one.member.state == "creating replica"
             rebuild = f"pgherd rebuild {cluster.observed.key.name} {one.ordinal}"
             return "" if is_copying else f". If {one.name} does not recover: {rebuild}"

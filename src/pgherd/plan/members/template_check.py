@@ -141,7 +141,10 @@ def _archive_trial(cluster: Cluster) -> ArchiveTrial | None:
 
 
 def _has_archive_trouble(observed: Observed) -> bool:
-    """Spilo's members do not count, because their conditions come from no attempt to read."""
+    """True if archiving or backups already fail.
+
+    Spilo's members do not count, because their conditions come from no attempt to read.
+    """
     if observed.resource is None or observed.leader is None or not knows_settings(observed.leader):
         return False
     conditions = map(observed.resource.condition, (ConditionType.ARCHIVING, ConditionType.BACKED_UP))
@@ -208,7 +211,10 @@ def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
 
 
 def _obstacle_cure(ctx: Context, failed: str) -> str:
-    """A standby cluster has its source's roles, so the passwords that were generated for it never work."""
+    """Return the fix for a check that could not run.
+
+    A standby cluster has its source's roles, so the passwords that were generated for it never work.
+    """
     if not ctx.is_standby or "password authentication failed" not in failed:
         return "remove that obstacle"
     users = ctx.config.users

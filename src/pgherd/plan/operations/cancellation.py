@@ -32,7 +32,10 @@ STOPS_WITHIN = timedelta(minutes=2)
 
 
 def plan_cancellations(cluster: Cluster, continuing: Sequence[PostgresOperation]) -> Iterator[Step]:
-    """``continuing`` are the unfinished operations that still need their jobs after this pass."""
+    """Cancel the preparing jobs that no operation needs.
+
+    ``continuing`` are the unfinished operations that still need their jobs after this pass.
+    """
     observed = cluster.observed
     if observed.operations is None:
         return

@@ -68,7 +68,10 @@ def take_over(switch: Switch, message: str, step: OperationStep) -> Progress:
 
 
 def _has_copy(replica: Instance, report: Report | None) -> bool:
-    """The report of a replica that is down says nothing about its copy."""
+    """True if the replica's copy of the new version is ready.
+
+    The report of a replica that is down says nothing about its copy.
+    """
     return replica.is_healthy and report is not None and report.phase is JobPhase.READY
 
 

@@ -223,7 +223,7 @@ def continue_switch(switch: Switch, message: str, *again: Step) -> Progress:
         return failed(switch.report.message)
     if switch.has_lost_volume:
         return _end_switch(switch, f"the volume of {name} was lost", waits_for_patroni=True)
-    if not again and _has_dissolved(switch):
+    if not again and _ended_without_switch(switch):
         return failed(f"the switch in {name} was interrupted, and the cluster keeps its data")
     absence, stranded = switch.absence, describe_stranded(cluster.observed)
     if absence:
@@ -239,7 +239,7 @@ def continue_switch(switch: Switch, message: str, *again: Step) -> Progress:
     )
 
 
-def _has_dissolved(switch: Switch) -> bool:
+def _ended_without_switch(switch: Switch) -> bool:
     """True if a primary serves the old data, and no job is about to change that."""
     if switch.is_committed or switch.primary is None or is_paused(switch.cluster):
         return False
@@ -349,7 +349,10 @@ def _rejoining(switch: Switch, message: str, proof: str = "") -> Progress:
 
 
 def _does_not_start(instance: Instance) -> bool:
-    """The message of an earlier container does not count, because a switch stops each server on purpose."""
+    """True if the member's current container reports a failed start.
+
+    The message of an earlier container does not count, because a switch stops each server on purpose.
+    """
     return instance.member is not None and bool(instance.member.start_failure)
 
 

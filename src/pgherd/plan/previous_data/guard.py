@@ -55,7 +55,10 @@ def in_the_way(observed: Observed) -> Iterator[PreviousCopy]:
 
 
 def _cure(observed: Observed, kept: PreviousCopy, command: str) -> str:
-    """A confirmation waits for a running switch, which in turn may wait for this very member."""
+    """Return how the user can give up this copy.
+
+    A confirmation waits for a running switch, which in turn may wait for this very member.
+    """
     switch = next((one for one in _unfinished(observed) if one.is_running and switches(one)), None)
     confirm = f"{_command(observed, kept, command)} --confirm"
     if switch is None:

@@ -212,7 +212,10 @@ def _primary(observed: Observed) -> Instance | None:
 
 
 def _is_down_for_switch(instance: Instance) -> bool:
-    """A paused Patroni exits without giving up its lock, its role label or its last state."""
+    """True if the member has stopped for a switch of its data.
+
+    A paused Patroni exits without giving up its lock, its role label or its last state.
+    """
     return instance.status is None and switches_data(instance.annotations)
 
 

@@ -39,7 +39,7 @@ def proved(verdicts: Sequence[DerivedCondition], facts: StatusFacts, now: dateti
 
 
 def _with_overdue(verdicts: Sequence[DerivedCondition], observed: Observed, now: datetime) -> list[DerivedCondition]:
-    """A known failure stays, because it names the cause."""
+    """Add a verdict for each result that is overdue. A known failure stays, because it names the cause."""
     by_type = {verdict.type: verdict for verdict in verdicts}
     for overdue in overdue_results(observed, now):
         if overdue.type not in by_type or by_type[overdue.type].reason is not overdue.reason:

@@ -118,7 +118,10 @@ def _names() -> tuple[str, ...]:
 
 
 def _with_priority_mapping(old: Mapping[str, Any], release: Release) -> Mapping[str, Any]:
-    """The chart 1.10 takes only the name of the pods' PriorityClass. Without a name, they have none."""
+    """Return the values with ``podPriorityClassName`` as a mapping.
+
+    The chart 1.10 takes only the name of the pods' PriorityClass. Without a name, they have none.
+    """
     priority = old.get("podPriorityClassName")
     if isinstance(priority, str) or (priority is None and release.version < (1, 11)):
         return {**old, "podPriorityClassName": {"name": priority} if priority else {"create": False}}
@@ -143,7 +146,7 @@ def _with_empty_texts(texts: Any, name: str, notes: list[str]) -> Values:
 def _configuration(
     old: Mapping[str, Any], release: Release, installation: Installation | None, notes: list[str]
 ) -> Values:
-    given = dict(_given(old, notes))
+    given = dict(_options_of_file(old, notes))
     options = _of_chart(old, given)
     if installation is not None:
         options = _of_installation(installation, given, {**release.defaults, **options}, notes)
@@ -158,7 +161,7 @@ def _configuration(
     return config
 
 
-def _given(old: Mapping[str, Any], notes: list[str]) -> Iterator[tuple[str, Any]]:
+def _options_of_file(old: Mapping[str, Any], notes: list[str]) -> Iterator[tuple[str, Any]]:
     """The options of the file, by path. None removes a default of the chart."""
     options = all_options()
     for group, section in SECTIONS.items():
@@ -194,7 +197,7 @@ def _of_chart(old: Mapping[str, Any], given: Values) -> Values:
 
 
 def _of_installation(installation: Installation, given: Values, expected: Values, notes: list[str]) -> Values:
-    """The stored options, below those of the file. ``expected`` is the result without the installation."""
+    """Merge the stored options with the file's, which win. ``expected`` is the result without the installation."""
     options = all_options()
     stored = {path: _typed(options[path], value, path, notes) for path, value in installation.options.items()}
     # pgherd's chart would otherwise give the pods its PriorityClass.

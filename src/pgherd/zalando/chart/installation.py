@@ -14,7 +14,9 @@ from pgherd.zalando.chart.values_file import CHART
 
 @dataclass(frozen=True)
 class Installation:
-    """``options`` maps paths to values as they are stored, and may contain credentials.
+    """The configuration of an installed Zalando operator.
+
+    ``options`` maps paths to values as they are stored, and may contain credentials.
 
     ``version`` is that of the Zalando chart, or empty if this chart has not written the object.
     """

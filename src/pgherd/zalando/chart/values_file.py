@@ -108,7 +108,7 @@ def _installs_the_chart(release: Values) -> bool:
 
 
 def _of_release(release: Values) -> tuple[Any, str]:
-    """The values and their path."""
+    """Return the Helm values in a resource of Flux or Argo CD, and their path."""
     kind = _RELEASES[release["kind"]]
     if more := [other[1:] for other in kind.more_values if at_path(release, other)]:
         raise PgherdError(f"{more[0]} adds values that cannot be read here. To fix: pass all values in one file")
@@ -127,7 +127,10 @@ def _of_plain_file(contents: list[Any]) -> Values:
 
 
 def _versions(release: Values, values: Values) -> dict[str, str]:
-    """The chart decides the defaults, so its version comes before the tag of the operator's image."""
+    """Return the fields that name a version.
+
+    The chart decides the defaults, so its version comes before the tag of the operator's image.
+    """
     paths = [_RELEASES[release["kind"]].version] if _installs_the_chart(release) else []
     named = {path[1:]: at_path(release, path) for path in paths} | {"image.tag": at_path(values, ".image.tag")}
     return {path: text for path, text in named.items() if isinstance(text, str)}

@@ -27,7 +27,10 @@ GIBIBYTE = 2**30
 
 
 def await_for_backups(data: Path, chain: Sequence[Backup]) -> None:
-    """The share of this volume is unknown if the data has tablespaces."""
+    """Wait until the volume has space to restore this chain.
+
+    The share of this volume is unknown if the data has tablespaces.
+    """
     if not chain[-1].tablespaces:
         await_for(data, data_size.of_chain(chain).known)
 

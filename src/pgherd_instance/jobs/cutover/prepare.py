@@ -62,7 +62,9 @@ def _cancelled(*_: object) -> None:
 
 
 def _ignore_cancellations() -> None:
-    """The operator repeats its request until the job has ended, which must not interrupt the cleanup.
+    """Ignore SIGTERM from now on.
+
+    The operator repeats its request until the job has ended, which must not interrupt the cleanup.
 
     The programs that the cleanup starts would inherit ``SIG_IGN``.
     """

@@ -77,7 +77,7 @@ def restore_data(layout: InstanceLayout, target_time: str, backup: str = "", max
     try:
         with archive_copy.holding(found) as hold:
             if must_grow:
-                size = _missing(layout, found)
+                size = _bytes_to_write(layout, found)
                 space.await_beside(layout, size)
                 Headroom(layout.root).require_disk(size)
             _restore(layout, _target(target_time, backup), found, hold)
@@ -169,7 +169,7 @@ def _find(layout: InstanceLayout, target_time: str, backup: str = "") -> Found:
     return found
 
 
-def _missing(layout: InstanceLayout, found: Found) -> int:
+def _bytes_to_write(layout: InstanceLayout, found: Found) -> int:
     """Return the bytes that the restore has yet to write."""
     volume = disk_space.measure(layout.root)
     restored = disk_space.used_by(layout.new) if layout.has_unfinished_restore() else 0
@@ -179,7 +179,7 @@ def _missing(layout: InstanceLayout, found: Found) -> int:
 
 def _must_grow(layout: InstanceLayout, found: Found, max_volume: int) -> bool:
     """True if the copy fits only on a larger volume. Raises NoHeadroom if that exceeds ``max_volume`` bytes."""
-    size = _missing(layout, found)
+    size = _bytes_to_write(layout, found)
     claim = space.claim_for(layout, size)
     if claim * space.GIBIBYTE <= max_volume:
         return not disk_space.measure(layout.root).has_space_for(size)

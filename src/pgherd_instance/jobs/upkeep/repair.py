@@ -140,7 +140,10 @@ class Repair:
             self._record(is_complete=self._is_complete)
 
     def _find_unproven(self, server: Session) -> None:
-        """The record's digests say nothing about a database that an earlier run has skipped."""
+        """Record the collations of this database whose order may have changed.
+
+        The record's digests say nothing about a database that an earlier run has skipped.
+        """
         database = server.info.dbname
         try:
             unproven = self._comparison.unproven(server)

@@ -33,7 +33,10 @@ logger = logging.getLogger(__name__)
 
 
 def note_promotion(prepare: Original, server: Any) -> bool:
-    """Runs last before a promotion, when the replay of the archive has ended."""
+    """Note that the promotion of a chosen member may lose commits.
+
+    Runs last before a promotion, when the replay of the archive has ended.
+    """
     may_promote = bool(prepare(server))
     if may_promote and was_chosen():
         _note_losses(server, filter(None, [server.get_replica_timeline()]))
@@ -41,7 +44,10 @@ def note_promotion(prepare: Original, server: Any) -> bool:
 
 
 def note_recovery(ha: Any) -> None:
-    """A cluster that is bootstrapped from an archive promotes itself. Its Service has no endpoint yet."""
+    """Note the timelines that a recovery from an archive has left.
+
+    A cluster that is bootstrapped from an archive promotes itself. Its Service has no endpoint yet.
+    """
     server = ha.state_handler
     if server.bootstrapping and server.role == PostgresqlRole.PRIMARY and server.state == PostgresqlState.RUNNING:
         try:
@@ -71,7 +77,7 @@ def kept_end(server: Any, record: Record) -> End | None:
 
 
 def _note_losses(server: Any, timelines: Iterable[int]) -> None:
-    """Nothing here may prevent a promotion."""
+    """Record the timelines that may have lost commits. An error is only logged, so that it prevents no promotion."""
     file = Path(server.data_dir, LOSSES)
     try:
         known = _parse_losses(file.read_bytes() if file.exists() else b"")

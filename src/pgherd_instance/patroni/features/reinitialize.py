@@ -173,7 +173,10 @@ def _replace_data(ha: Any, cluster: Any) -> Any:
 
 
 def _fits_twice(ha: Any, leader: Any, layout: VolumeLayout) -> bool:
-    """Raises the errors of the connection, which end this attempt before anything is deleted."""
+    """True if a new copy fits next to the present data.
+
+    Raises the errors of the connection, which end this attempt before anything is deleted.
+    """
     if tablespaces.exist(layout.data) or layout.data.is_symlink():
         return False
     with _connected(ha._rewind, leader) as cursor:

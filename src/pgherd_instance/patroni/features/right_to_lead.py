@@ -70,7 +70,7 @@ class Proof:
         return unproven_data.is_marked(_layout(ha), ha.state_handler.sysid or "")
 
     def withdraw(self, ha: Any) -> None:
-        """Call this before a copy into the data directory begins. Raises OSError, so that none begins unrecorded."""
+        """Mark the data as unproven before a copy replaces it. Raises OSError, so that no copy begins unrecorded."""
         self._target = None
         if _is_managed(ha):
             unproven_data.mark(_layout(ha), ha.cluster.initialize or "")
@@ -129,7 +129,7 @@ class Candidacy:
         return {TAG: is_barred, "nosync": is_barred, "nofailover": is_barred and not self._is_chosen_by_user(ha)}
 
     def watch(self, ha: Any) -> None:
-        """Runs before each cycle of Patroni, and raises nothing."""
+        """Update the grant and the proof. Runs before each cycle of Patroni, and raises nothing."""
         if ha.cluster and not ha.cluster.is_unlocked():
             self._grant = None
             self.was_chosen = self.was_chosen and ha.has_lock(False)
@@ -151,7 +151,10 @@ class Candidacy:
             _layout(ha).restored_backup.unlink(missing_ok=True)
 
     def release_inherited_lock(self, recover: Original, ha: Any) -> Any:
-        """Data is replaced only while the server is down, so this comes before each start on unproven data."""
+        """Release the leader lock if this member's data was replaced.
+
+        Data is replaced only while the server is down, so this comes before each start on unproven data.
+        """
         self.proof.check_claim(ha)
         if ha.has_lock(False) and _applies(ha) and self.proof.is_missing(ha):
             ha.release_leader_key_voluntarily()
@@ -207,7 +210,10 @@ class Candidacy:
             handler.write_response(HTTPStatus.CONFLICT, "the lock or this member's data has changed")
 
     def _report(self, ha: Any, query: Original) -> Report | None:
-        """A member that may still win the race reports nothing, so an ordinary failover is never compared."""
+        """Return this member's report for the election, or None.
+
+        A member that may still win the race reports nothing, so an ordinary failover is never compared.
+        """
         server, cluster = ha.state_handler, ha.dcs.cluster
         vacancy = vacancy_of(cluster) if cluster else ""
         if not vacancy or not ha.sysid_valid(cluster.initialize) or ha.is_paused() or not _applies(ha):

@@ -82,7 +82,10 @@ def _keep_own_commits(is_needed: Original, rewind: Any, leader: Any) -> bool:
 
 
 def stay_on_timeline(build: Original, handler: Any, member: Any) -> Any:
-    """PostgreSQL does not start if the newest timeline that it knows has branched off before its last checkpoint."""
+    """Keep a server that was left behind on its own timeline.
+
+    PostgreSQL does not start if the newest timeline that it knows has branched off before its last checkpoint.
+    """
     parameters, server = build(handler, member), handler._postgresql
     if _end(server) != ZERO and server.major_version >= 120000 and _is_left_behind(server):
         parameters["recovery_target_timeline"] = "current"
@@ -136,7 +139,7 @@ def _position(server: Any, **address: Any) -> Position:
 
 
 def _text(value: str | bytes) -> str:
-    """A replication connection has no encoding, so its text may arrive as bytes."""
+    """Decode a value. A replication connection has no encoding, so its text may arrive as bytes."""
     return value if isinstance(value, str) else bytes(value).decode(errors="replace")
 
 

@@ -17,7 +17,7 @@ logger = logging.getLogger(__name__)
 
 
 def renew(ha: Any) -> None:
-    """Costs no request while the stamp is right, and raises nothing."""
+    """Stamp Patroni's state as an original. Sends no request while the stamp is right, and raises nothing."""
     dcs = ha.dcs
     state = dcs._kinds.get(dcs.config_path) if hasattr(dcs, "_kinds") else None
     if state is None or is_stamped(state.metadata.annotations or {}, state.metadata.uid):
