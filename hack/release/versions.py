@@ -18,7 +18,7 @@ COPIES = {
     "manifests/operator.yaml": IMAGE,
 }
 """File → pattern whose group is the version."""
-EXAMPLES = ("README.md", "docs/*.md", "examples/**/*.yaml")
+EXAMPLES = ("README.md", "docs/*.md", "docs/zalando/*.md", "examples/**/*.yaml")
 """Files in which each image of pgherd has the current version."""
 UNRELEASED = "Unreleased"
 
