@@ -72,7 +72,11 @@ def _changes(variation: Variation) -> Iterator[tuple[str, Context | None, Contex
         value = _at(variation.spec, path)
         name = ".".join(("spec", *path))
         yield name, _context(variation, base), _context(variation, _with(base, path, value))
-        yield name, _context(variation, _without(full, path), options), _context(variation, full, options)
+        before = _context(variation, _without(full, path), options)
+        if before is None and isinstance(value, str):
+            # Other fields need this one, so it can only change.
+            before = _context(variation, _with(full, path, f"{value}2"), options)
+        yield name, before, _context(variation, full, options)
     for path, option in all_options().items():
         if option.key in options:
             others = {key: value for key, value in options.items() if key != option.key}

@@ -42,7 +42,7 @@ def _similarity(name: str, candidate: str) -> float:
     whole = _ratio("".join(words), "".join(others))
     if whole >= WHOLE:
         return whole
-    is_part = len(words) > 1 and _is_part(words, others)
+    is_part = (len(words) > 1 and _is_part(words, others)) or others == [*words, "name"]
     return len(words) / len(others) * WORD if is_part else 0
 
 

@@ -35,7 +35,10 @@ def errors(**spec):
         ({"backup": {"destination": "s3://bucket/../other"}}, "backup.destination: is not a bucket"),
         ({"backup": {"destination": "azure://container"}}, "backup: needs storageAccount"),
         ({"backup": {"secretName": "keys"}}, "backup: has an endpoint or a Secret, but no destination"),
-        ({"backup": S3 | {"endpoint": "https://key:hunter2@store"}}, "backup.endpoint: is not an address"),
+        (
+            {"backup": S3 | {"endpoint": "https://key:hunter2@store"}},
+            "backup.endpoint: is not an HTTP or HTTPS address",
+        ),
         ({"backup": S3, "env": [{"name": "WALG_S3_PREFIX", "value": "x"}]}, "env[0].name: says where the archive is"),
         ({"backup": {"copy": {"secretName": "keys"}}}, "backup.copy.destination: is required"),
         ({"backup": {"copy": {"destination": "azure://far"}}}, "backup.copy: needs storageAccount"),

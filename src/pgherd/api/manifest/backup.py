@@ -21,7 +21,9 @@ Destination = Annotated[
 ]
 Endpoint = Annotated[
     str,
-    AfterValidator(matching(P_ENDPOINT, "an address without a login", "write it like https://minio.example.org:9000")),
+    AfterValidator(
+        matching(P_ENDPOINT, "an HTTP or HTTPS address without a login", "write it like https://minio.example.org:9000")
+    ),
     Schema({"pattern": P_ENDPOINT}),
 ]
 
@@ -52,6 +54,12 @@ class Bucket(ApiModel):
     def bucket(self) -> str:
         """The bucket or container, with the path in it."""
         return (self.destination or "").partition("://")[2].rstrip("/")
+
+    @property
+    def root(self) -> tuple[str, ...]:
+        """The server and the bucket, without the path."""
+        server = (self.endpoint or "").rstrip("/"), self.storage_account or ""
+        return *server, self.scheme, self.bucket.partition("/")[0]
 
     @property
     def place(self) -> str:

@@ -37,6 +37,8 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
     inheritance.commands,
     inheritance.annotation,
     backups.variables,
+    backups.image,
+    backups.second_store,
     backups.dumps,
     pods.pod_security,
     manifest.sources,

@@ -1,4 +1,4 @@
-"""Notices about variables of backups that the pods could not use."""
+"""Notices about settings of backups that the pods could not use, or that do not protect."""
 
 from __future__ import annotations
 
@@ -53,6 +53,27 @@ def variables(ctx: Context) -> Iterator[Notice]:
             consequence = "nothing is archived" if is_refused else "has no effect"
             fault = Fault(path, f"{name} {error.problem}, and {consequence}", error.fix)
             yield Notice("BackupSetting", fault, skips=is_refused)
+
+
+def image(ctx: Context) -> Iterator[Notice]:
+    """Spilo ignores the variables of these fields.
+
+    The operator's image does not count: without a configuration, ``pgherd validate`` assumes that it is Spilo.
+    """
+    backup, name = ctx.postgresql.spec.backup, ctx.postgresql.spec.docker_image or ""
+    if backup is None or not name.rpartition("/")[2].startswith("spilo"):
+        return
+    fields = {"copy": backup.copy_, "recover": backup.recover, "expireEarlierVersions": backup.expire_earlier_versions}
+    for field in filter(fields.get, fields):
+        yield Notice("BackupSetting", Fault(f"spec.backup.{field}", "has no effect with Spilo", "use pgherd's image"))
+
+
+def second_store(ctx: Context) -> Iterator[Notice]:
+    """Another path in the first archive's bucket works, but protects against little."""
+    backup = ctx.postgresql.spec.backup
+    if backup is not None and (copy := backup.copy_) is not None and copy.root == backup.root:
+        lost, fix = "is in the bucket of the first archive, and is lost with it", "choose another provider or account"
+        yield Notice("BackupSetting", Fault("spec.backup.copy.destination", lost, fix, shown(copy.destination)))
 
 
 def dumps(ctx: Context) -> Iterator[Notice]:
