@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import signal
 
 import pytest
@@ -34,4 +35,18 @@ def test_new_member_after_the_version_was_raised(pods: Pods) -> None:
     second.start()
     first.start()
     wait("bump-1 streams", second.is_streaming, first, second)
+    assert second.sql("SHOW server_version_num").startswith("16")
+
+
+def test_a_member_that_has_copied_another_version_than_it_expected_starts_with_that(pods):
+    """As after a rollback that ends while an empty member starts. Here the cluster does not exist yet."""
+    waiting = json.dumps({"tags": {"nofailover": True}})
+    second = pods.make("late-1", 16, KUBERNETES_USE_CONFIGMAPS="true", PGVERSION="17", SPILO_CONFIGURATION=waiting)
+    install(second, 17)
+    second.start()
+    wait("it has chosen its programs", lambda: "waiting for leader to bootstrap" in second.log(), second)
+    first = pods.make("late-0", 16, KUBERNETES_USE_CONFIGMAPS="true")
+    first.start()
+    wait("late-1 streams", second.is_streaming, first, second)
+    assert "database files are incompatible" in second.log()
     assert second.sql("SHOW server_version_num").startswith("16")

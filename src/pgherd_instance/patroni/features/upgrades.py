@@ -4,6 +4,8 @@
   rollback, so a special exit status tells the main program to swap the data (:mod:`pgherd_instance.generations.join`).
 * A member that has set its data aside for a copy uses the same status if the leader or its data is gone. Patroni would
   wait with an empty directory, and never notice a rollback.
+* An empty member chooses its programs before it copies. If the cluster's version changes in between, the copy does not
+  start, and the same status makes the main program choose again.
 * Patroni retries a failed start forever. If the old data of an upgrade can still return, the same status asks for it.
 * At startup, Patroni drops every slot that neither a member nor its configuration needs. The slots of a logical upgrade
   are exempt while they are in use. So are those of an import or export on a primary, whose worker watches them.
@@ -22,7 +24,7 @@ from pgherd_instance.patroni.features import failed_start
 from pgherd_instance.system import lock
 from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.reexec import OTHER_DATA
-from pgherd_instance.system.volume import VolumeLayout
+from pgherd_instance.system.volume import VolumeLayout, major_of
 from pgjobs.transfer import PREFIX
 
 GIVEN_UP_AFTER = 10.0
@@ -56,6 +58,15 @@ def exit_for_fallback(cycle: Original, ha: Any) -> Any:
         ha.state_handler.cancellable.cancel()
         raise SystemExit(OTHER_DATA)
     return message
+
+
+def exit_for_other_version(cycle: Original, ha: Any) -> Any:
+    server = ha.state_handler
+    if server.state == PostgresqlState.START_FAILED:
+        of_programs, of_data = Path(server.pgcommand("postgres")).parent.parent.name, major_of(Path(server.data_dir))
+        if of_data and of_programs.isdigit() and of_programs != of_data:
+            raise SystemExit(OTHER_DATA)
+    return cycle(ha)
 
 
 class FirstStart:
