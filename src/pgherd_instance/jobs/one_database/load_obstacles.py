@@ -12,14 +12,17 @@ from pgherd_instance.jobs.migration.login import Connection
 from pgjobs.dumps import extensions
 from pgjobs.dumps.protocol import DumpArguments, DumpNotes, data_of
 
-_OF_SUPERUSER = "extname NOT IN (SELECT name FROM pg_available_extension_versions WHERE NOT superuser)"
+_IS_WHITELISTED = """extname::text IN (
+  SELECT regexp_split_to_table(setting, '[ ,"]+') FROM pg_settings WHERE name = 'extwlist.extensions')"""
+"""pgextwlist creates these as the superuser, even if they need none."""
+_OF_SUPERUSER = f"""({_IS_WHITELISTED}
+  OR extname NOT IN (SELECT name FROM pg_available_extension_versions WHERE NOT superuser))"""  # noqa: S608
 """The objects of other extensions belong to the role that creates them."""
 _NOT_CREATED = f"""
 SELECT extname::text FROM pg_extension
 WHERE extname::text <> ALL (%(spared)s) AND extname <> 'plpgsql' AND {_OF_SUPERUSER}
   AND extname NOT IN (SELECT name FROM pg_available_extension_versions v WHERE to_jsonb(v) ->> 'trusted' = 'true')
-  AND extname::text NOT IN (
-    SELECT regexp_split_to_table(setting, '[ ,"]+') FROM pg_settings WHERE name = 'extwlist.extensions')
+  AND NOT {_IS_WHITELISTED}
 ORDER BY 1"""  # noqa: S608
 _PREPARATION = """
 SELECT CASE WHEN nspname NOT IN ('public', 'pg_catalog')
