@@ -20,6 +20,7 @@ from functools import partial
 from typing import Any
 
 from pgherd.api.manifest.names import name_of_copy
+from pgherd.api.quantity import parse
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import Format
@@ -33,10 +34,11 @@ from pgherd.client.recovery.spilo_copy import for_its_image
 from pgherd.client.session import Session
 from pgherd.client.views.overview import find
 from pgherd.desired.labels import LOGICAL_BACKUP
-from pgherd.errors import Invalid, NotFound, Overloaded, PgherdError, Unreachable
+from pgherd.errors import Forbidden, Invalid, NotFound, Overloaded, PgherdError, Unreachable
+from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.kube.client import LogOptions
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import CRON_JOBS, JOBS, PODS, POSTGRESQLS, STATEFUL_SETS
+from pgherd.kube.resources import CLAIMS, CRON_JOBS, JOBS, PODS, POSTGRESQLS, STATEFUL_SETS
 
 PAUSE = 1.0
 LINES, LAST_LINES = 100, 10
@@ -67,6 +69,7 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
         # The cluster is no clone, so it would run the restored jobs.
         manifest["spec"]["enableScheduledJobs"] = False
         manifest = await for_its_image(session, manifest, name)
+        manifest["spec"]["volume"] = await _grown_volume(session, source)
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return
@@ -86,6 +89,18 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
             await _follow(session, restoring, new)
     output.note(what_is_off(manifest))
     output.say(f"the dump is restored; to connect: pgherd psql {new}")
+
+
+async def _grown_volume(session: Session, source: Mapping[str, Any]) -> dict[str, Any]:
+    """Return ``spec.volume`` with the size that the source has grown to. A dump does not say how much it needs."""
+    volume = dict(source["spec"]["volume"])
+    name = MemberVolumes.claim_name(f"{source['metadata']['name']}-0")
+    with suppress(Forbidden, NotFound):
+        claim = await session.kube.get(CLAIMS.at(session.namespace, name))
+        if volume.get("maxSize") and claim.spec.storage:
+            grown = min(claim.spec.storage, volume["maxSize"], key=parse)
+            volume["size"] = max(volume["size"], grown, key=parse)
+    return volume
 
 
 def restoring_job(cron_job: Mapping[str, Any], target: str, password: Mapping[str, Any], dump: str) -> dict[str, Any]:
