@@ -13,6 +13,8 @@ from pgjobs.sql_quoting import literal
 
 OLD_LOCALES = "USE_OLD_LOCALES"
 """Variable with which Spilo sorts as glibc did before 2.28."""
+CHECK_FIRST = "PGHERD_CHECK_INDEXES_FIRST"
+"""Variable with which a restored copy checks its B-trees before the first client, even in the same order."""
 DIFFERS = "the image sorts text differently"
 """The start of the check's refusal."""
 

@@ -39,6 +39,7 @@ from pgherd.kube.conversation import Conversation, conversation
 from pgherd.kube.resources import PODS, POSTGRESQLS
 from pgjobs import REHEARSE, Request
 from pgjobs.migration import POLL, READ, STOP, MigrationSettings
+from pgjobs.sort_order import CHECK_FIRST
 
 STALLS, FAILED = 1, 2
 """Exit statuses."""
@@ -98,6 +99,8 @@ async def _writable_clone(session: Session, name: str, existing: str) -> AsyncIt
         return
     new = name_of_copy(name, f"-rehearsal-{secrets.token_hex(2)}")
     manifest = await plan_clone(session, name, NewClone(new, datetime.now(UTC) + LIFETIME, is_writable=True))
+    # A check in the background would block the migration, and distort its times.
+    manifest["spec"]["env"] = [*(manifest["spec"].get("env") or ()), {"name": CHECK_FIRST, "value": "true"}]
     try:
         await create_clone(session, manifest)
         yield new

@@ -240,6 +240,6 @@ def _finish_restore(environment: Environment, data: Path, programs: Path, socket
     """Take the steps that follow the recovery in a real restore. Raises InstanceError if one would end it."""
     conninfo = restored_data.login(socket, environment.superuser.name)
     older_server.check_data(programs, data)
-    restored_data.prepare(conninfo, data)
+    restored_data.prepare(conninfo, data, checks_first=True)
     for database, problems in post_init.try_all(environment.human_role, conninfo).problems.items():
         logger.warning("a restore leaves helper objects of database %s incomplete: %s", database, "; ".join(problems))

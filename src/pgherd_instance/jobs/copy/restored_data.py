@@ -6,12 +6,14 @@ Every restore, clone and backup proof takes this path.
 from __future__ import annotations
 
 import logging
+import os
 from dataclasses import replace
 from pathlib import Path
 
 import psycopg
 from psycopg.conninfo import make_conninfo
 
+from pgherd_instance.config.environment import is_on
 from pgherd_instance.jobs.upkeep.repair import Repair
 from pgherd_instance.postgres import gate, sessions
 from pgherd_instance.postgres.data_directory import recorded_limits
@@ -19,6 +21,7 @@ from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import NO_WORKERS, PORT, private_server
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.volume import VolumeLayout, major_of
+from pgjobs.sort_order import CHECK_FIRST
 
 logger = logging.getLogger(__name__)
 
@@ -41,18 +44,20 @@ def login(socket: str, superuser: str) -> str:
     return make_conninfo(host=socket, port=PORT, user=superuser, dbname="postgres")
 
 
-def prepare(conninfo: str, data: Path, *, own_slots: bool = False) -> None:
+def prepare(conninfo: str, data: Path, *, own_slots: bool = False, checks_first: bool = False) -> None:
     """Disable the subscriptions, and put the B-trees into this image's order. Raises InstanceError.
 
     ``own_slots`` keeps the slots' names, for data that replaces the original. No index stops a restore: the new primary
     continues the repair, and reports what fails. It rejects clients while a unique index is at risk.
+
+    If the record vouches for the order, the primary checks the B-trees later. ``checks_first`` prevents that, and so
+    does the variable :data:`~pgjobs.sort_order.CHECK_FIRST`.
     """
     subscriptions.disable(conninfo, own_slots=own_slots)
     gate.mark(data, closed=True)
     try:
         repair = Repair(conninfo, is_foreign=True, checks_all=True)
-        # In a clone, a check in the background would block and distort a rehearsal.
-        if not (own_slots and repair.postpone()):
+        if checks_first or is_on(os.environ.get(CHECK_FIRST, "")) or not repair.postpone():
             repair.before_clients()
         gate.mark(data, closed=bool(repair.at_risk))
     except psycopg.Error as error:

@@ -89,11 +89,12 @@ def test_a_restore_in_the_same_order_only_records_it(spilo: Server, tmp_path: Pa
     assert at_risk == {"shop": ["index public.codes_pkey: not checked"]}
 
 
-def test_a_recovery_with_a_matching_record_leaves_the_check_to_the_primary(moved: Server, tmp_path: Path) -> None:
+@pytest.mark.parametrize("own_slots", [True, False], ids=["recovery", "clone"])
+def test_a_copy_with_a_matching_record_leaves_the_check_to_the_primary(moved, tmp_path, own_slots):
     """The record is wrong here, so the rebuilt indexes show when the check runs."""
     with sessions.connect(conninfo(moved)) as server:
         order_record.begin(server)
-        restored_data.prepare(conninfo(moved), tmp_path / "data", own_slots=True)
+        restored_data.prepare(conninfo(moved), tmp_path / "data", own_slots=own_slots)
         assert not gate.is_closed(tmp_path / "data")
         assert rows(moved, REBUILT, "shop") == []
         assert repaired(moved).rebuilt == 3
@@ -102,6 +103,14 @@ def test_a_recovery_with_a_matching_record_leaves_the_check_to_the_primary(moved
         restored_data.prepare(conninfo(moved), tmp_path / "data", own_slots=True)
         assert repaired(moved).rebuilt == 0
         assert order_record.UNCHECKED not in str(order_record.read(server.execute))
+
+
+def test_the_clone_of_a_rehearsal_is_checked_before_its_clients(moved, tmp_path, monkeypatch):
+    with sessions.connect(conninfo(moved)) as server:
+        order_record.begin(server)
+    monkeypatch.setenv("PGHERD_CHECK_INDEXES_FIRST", "true")
+    restored_data.prepare(conninfo(moved), tmp_path / "data")
+    assert rows(moved, MISSED_CODES, "shop") == [(0,)]
 
 
 OTHER_LIBRARIES = order_record.Record("glibc 2.27, ICU 153.80", {}, is_complete=True)
