@@ -192,7 +192,7 @@ _FIGURES: tuple[tuple[str, str, Callable[[Reading], float | None]], ...] = (
     ),
     (
         "pgherd_cluster_certificate_expiry_timestamp_seconds",
-        "Earliest expiry of the certificate named in the manifest and of its CAs.",
+        "Earliest expiry of the server's certificate and of its CAs.",
         lambda reading: reading.found.certificate_ends,
     ),
     (

@@ -12,10 +12,12 @@ import pytest
 
 from pgherd.api.manifest.server import Tls
 from pgherd.certificates import AUTHORITY, Pair, make_pair, server_extensions
+from pgherd.desired.server_certificate import server_tls
 from pgherd.errors import Fault
 from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.secret import Secret
 from pgherd.observe.server_identity import expiry, identity
+from tests.pgherd.desired.contexts import context, manifest
 
 DAY = timedelta(days=1)
 
@@ -57,6 +59,15 @@ async def test_the_expiry_of_a_certificate_is_known_for_any_signer_and_after_it_
     assert _ends(_expired(signed, tmp_path)) == 1577934245  # 2020-01-02T03:04:05Z
     assert _ends(Pair("no certificate", signed.key)) is None
     assert expiry(Tls(secretName="t"), {}, {}) is None
+
+
+async def test_the_expiry_covers_the_ca_that_pgherd_has_made():
+    authority = await make_pair("authority", AUTHORITY, DAY)
+    pair = await make_pair("db", server_extensions(["db"]), 90 * DAY, authority)
+    secret = {"tls.crt": Secret(pair.certificate), "tls.key": pair.key, "ca.crt": Secret(authority.certificate)}
+    ctx = context(manifest(enableServerCertificate=True))
+    tls = server_tls(ctx.postgresql, ctx.config)
+    assert expiry(tls, secret, secret) == pytest.approx(time.time() + 86400, abs=600)
 
 
 async def test_the_expiry_is_the_earliest_in_the_chain() -> None:
