@@ -6,7 +6,10 @@ import pytest
 from obstore.exceptions import AlreadyExistsError, GenericError, PermissionDeniedError
 
 from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Refused, Unavailable
+from pgarchive.store import open_store
 from pgarchive.store.errors import NotSupported, Transient, UploadGone, WrongRegion, meaning
+from tests.support.host.addresses import free_port
+from tests.support.stores.object_stores import S3_KEYS
 
 
 def answer(status: int, code: str = "") -> str:
@@ -51,3 +54,16 @@ def test_errors_are_classified_by_their_code(error: Exception, kind: type[Archiv
 def test_a_failed_request_for_the_nodes_identity_names_the_missing_credentials() -> None:
     error = OSError("Generic S3 error: Error performing PUT http://169.254.169.254/latest/api/token in 2s")
     assert "no credentials are set" in str(meaning(error, "wal_005", "s3://bucket"))
+
+
+def test_a_message_is_one_line_without_an_empty_name_or_a_final_full_stop() -> None:
+    text = answer(403, "AuthorizationFailure").replace("why", "The key is wrong.\nRequestId:1\nTime:2")
+    assert str(meaning(GenericError(text), "/", "azure://a")) == "azure://a: 403 AuthorizationFailure: The key is wrong"
+
+
+def test_a_refused_connection_is_named() -> None:
+    address = f"http://127.0.0.1:{free_port('127.0.0.1')}"
+    store = open_store({"WALG_S3_PREFIX": "s3://a/b", "AWS_ENDPOINT": address, **S3_KEYS}, patience=0.5)
+    with pytest.raises(Unavailable, match="the connection was refused") as failure:
+        store.listing("")
+    assert "max_retries" not in str(failure.value)

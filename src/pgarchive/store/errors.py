@@ -47,7 +47,11 @@ _IMMUTABLE = "blob is immutable"
 """Part of Azure's message if a policy or a legal hold protects an object. Its status, 409, is otherwise transient."""
 _NODE_IDENTITY = "//169.254.169.254/"
 """The address at which a store's client asks for credentials if it was given none."""
-_MESSAGE = re.compile(r"<Message>([^<]*)</Message>")
+_MESSAGE = re.compile(r"<Message>\s*([^<\n]*)")
+"""Its first line. Azure adds the request's ID and time."""
+_RETRY_SETTINGS = re.compile(r", max_retries: \d+, retry_timeout: \S+ ?")
+_CAUSES = {"ConnectionRefused": "the connection was refused", "kind: Timeout": "no answer in time"}
+"""What only the later lines of an error tell."""
 
 
 class Transient(Unavailable):
@@ -74,7 +78,8 @@ def meaning(error: Exception, name: str, store: object) -> ArchiveError:
     """The error to raise for what obstore raised about the object ``name``."""
     text = str(error)
     code, status = _code(text), int(found[1] or found[2]) if (found := _STATUS.search(text)) else 0
-    message = f"{name} in {store}: {_readable(text, code, status) or type(error).__name__}"
+    place = f"{name} in {store}" if name.strip("/") else store
+    message = f"{place}: {_readable(text, code, status) or type(error).__name__}"
     if _NODE_IDENTITY in text:
         message += "; no credentials are set, and the node's identity is unavailable"
     if status == 412 or code == TAKEN:
@@ -117,6 +122,7 @@ def _readable(text: str, code: str, status: int) -> str:
     """Reduce an error to one line without URL queries, which may contain tokens."""
     if code and status:
         explanation = _MESSAGE.search(text)
-        return f"{status} {code}{f': {explanation[1]}' if explanation else ''}"[:500]
+        return f"{status} {code}{f': {explanation[1]}' if explanation else ''}"[:500].rstrip(". \r")
     lines = [line.strip() for line in _QUERY.sub("?…", text).splitlines() if line.strip()]
-    return lines[0][:500] if lines else ""
+    cause = next((f" ({words})" for sign, words in _CAUSES.items() if sign in text), "")
+    return _RETRY_SETTINGS.sub("", lines[0])[:500] + cause if lines else ""
