@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import textwrap
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -23,22 +24,18 @@ from pgherd.client.recovery.sizes import shown_data_size
 from pgherd.client.session import Session
 from pgherd.client.views.members import readable
 from pgherd.client.views.overview import find
-from pgherd.errors import PgherdError
+from pgherd.errors import Forbidden, PgherdError
 
 UNKNOWN_OWNER = "the owner is unknown: this may be a running cluster of another namespace"
+SLOW_AFTER = 10.0
+"""Seconds after which the user is told that the first store has not answered."""
 
 
 async def show(invocation: Invocation, name: str, form: Format) -> None:
     """Print base backups and recovery windows. Raises PgherdError if there is no archive."""
     async with invocation.session() as session:
         resource = await find(session, name, for_backups=True)
-        copy = await copy_or_error(session, name) if has_copy(resource) else None
-        try:
-            content = replace(await archive_content(session, name), uid=resource["metadata"]["uid"])
-        except PgherdError:
-            if copy is not None and not form.for_programs:
-                await _print_only_copy(session, resource, copy)
-            raise
+        content, copy = await _both_stores(session, resource, form)
         is_recovering = _is_recovering(resource, content)
         earlier = await _earlier_archives(session, name) if is_recovering else ()
         earlier_copies = await _earlier_copies(session, name, copy) if is_recovering else ()
@@ -70,6 +67,30 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     if copy is not None:
         _print_copy(copy)
     output.say(f"uid of this archive, for spec.clone.uid: {content.uid}")
+
+
+async def _both_stores(
+    session: Session, resource: Object, form: Format
+) -> tuple[ArchiveContent, ArchiveContent | PgherdError | None]:
+    """Read the archive and its copy. If the first store is slow or fails, print the copy at once."""
+    name, uid = resource["metadata"]["name"], resource["metadata"]["uid"]
+    if not has_copy(resource):
+        return replace(await archive_content(session, name), uid=uid), None
+    first = asyncio.create_task(archive_content(session, name))
+    try:
+        copy, _ = await asyncio.gather(copy_or_error(session, name), asyncio.wait([first], timeout=SLOW_AFTER))
+        if not form.for_programs and (not first.done() or first.exception()):
+            await _print_only_copy(session, resource, copy)
+        if not first.done():
+            output.note(f"the first store has not answered within {SLOW_AFTER:.0f} s; waiting for it")
+        return replace(await first, uid=uid), copy
+    except Forbidden:
+        raise
+    except PgherdError as error:
+        fix = "check spec.backup. If that store is lost, move the fields of spec.backup.copy to spec.backup"
+        raise PgherdError(f"{error}. To fix: {fix}") from None
+    finally:
+        first.cancel()
 
 
 async def _print_only_copy(session: Session, resource: Object, copy: ArchiveContent | PgherdError) -> None:
@@ -152,12 +173,12 @@ def _print_wait(resource: Object, *, has_archives: bool) -> None:
 
 async def show_deleted(invocation: Invocation, name: str, form: Format) -> None:
     """Print the archives of the clusters that had this name, except those of other namespaces."""
+    output.note("only the operator's bucket is searched; a store in spec.backup or spec.env may hold newer data")
     async with invocation.session() as session:
         found = await archives_of_name(session, name)
     archives = [archive for archive in found if archive.owner is not Owner.FOREIGN]
     if others := len({archive.content.uid for archive in found if archive.owner is Owner.FOREIGN}):
         output.note(f"archives of other namespaces or clusters are not shown ({others})")
-    output.note("only the operator's bucket was searched; a store in spec.backup or spec.env may hold newer data")
     if form.for_programs:
         output.data(list(map(_with_owner, archives)), form)
         return

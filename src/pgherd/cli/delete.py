@@ -12,7 +12,7 @@ from pgherd.api.manifest.clone import LATEST
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt, until
-from pgherd.client.objects import Object, conditions_of
+from pgherd.client.objects import Object, at_path, conditions_of
 from pgherd.client.operations.requests import of_cluster
 from pgherd.client.recovery.archive import archive_location, restorable
 from pgherd.client.recovery.location import Location, clone_sections
@@ -61,6 +61,10 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
         output.say(f"postgresqls.acid.zalan.do/{name} deleted")
         if archive:
             output.say(archive)
+        if copy := at_path(resource, ".spec.backup.copy.destination"):
+            place = f"{copy.rstrip('/')}/spilo/{name}/{resource['metadata']['uid']}"
+            fix = "To recover from either store, apply the manifest again with spec.backup.recover: true"
+            output.say(f"the copy in {place} is kept too. {fix}")
 
 
 async def _require_no_transfer(session: Session, name: str) -> None:

@@ -70,7 +70,7 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--selection", default="", help="the archive that spec.clone chooses")
     options, _ = parser.parse_known_args(arguments)
     try:
-        with copy_progress.reporting(options.datadir, "looking for the latest archive"):
+        with copy_progress.reporting(options.datadir, f"{copy_progress.WAITS}it looks for the latest archive"):
             _recover(environment.enter(options.environment), options.datadir, options.selection)
     except ArchiveError as error:
         raise InstanceError(f"spec.backup.recover: {error}") from None

@@ -160,7 +160,7 @@ class Sources:
             return f". The copy cannot be used either: {error}"
         if decision is None:
             return ""
-        edit = "move the fields of spec.backup.copy to spec.backup, and remove copy"
+        edit = "move the fields of spec.backup.copy to spec.backup and remove copy, or create its bucket again, empty"
         last = f"{last_commit(decision.found):%Y-%m-%dT%H:%M:%SZ}"
         return f". That store may have later commits than the copy, whose last is from {last}. If it is lost: {edit}"
 
