@@ -43,8 +43,13 @@ def digests_of_backups(store: Store, names: Sequence[str]) -> dict[str, str]:
 
 def read(data: Path, store: Store) -> Inventory | None:
     """Return the member's inventory of this store, or None."""
+    return read_file(data.parent / STATE_DIRECTORY / FILE, store)
+
+
+def read_file(file: Path, store: Store) -> Inventory | None:
+    """Like :func:`read`, for an inventory in any place."""
     try:
-        found = Inventory(**json.loads((data.parent / STATE_DIRECTORY / FILE).read_text()))
+        found = Inventory(**json.loads(file.read_text()))
     except (OSError, ValueError, TypeError):
         return None
     return found if found.location == str(store) else None
@@ -52,11 +57,16 @@ def read(data: Path, store: Store) -> Inventory | None:
 
 def write(data: Path, inventory: Inventory) -> None:
     """A full volume must not prevent a backup, so it never fails."""
-    unfinished = data.parent / STATE_DIRECTORY / f"{FILE}.new"
+    write_file(data.parent / STATE_DIRECTORY / FILE, inventory)
+
+
+def write_file(file: Path, inventory: Inventory) -> None:
+    """Like :func:`write`, for an inventory in any place."""
+    unfinished = file.with_name(f"{file.name}.new")
     with suppress(OSError):
         unfinished.parent.mkdir(exist_ok=True)
         unfinished.write_text(json.dumps(asdict(inventory)))
-        unfinished.rename(unfinished.with_name(FILE))
+        unfinished.rename(file)
 
 
 def forget(data: Path) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import logging
 import time
+from abc import ABC, abstractmethod
 from itertools import islice, takewhile
 from pathlib import Path
 from typing import NoReturn
@@ -32,11 +33,10 @@ FEW_SEGMENTS = 10
 CHECK_REQUEST = "check-wanted"
 
 
-class ChainWatch:
-    """Call :meth:`run`, or :meth:`step`, from one thread. Only the leader has an inventory, so others send nothing."""
+class Watch(ABC):
+    """Compares one store with its inventory. Call :meth:`run`, or :meth:`step`, from one thread."""
 
-    def __init__(self, data: Path, archive: WalArchive) -> None:
-        self._data, self._archive = data, archive
+    def __init__(self, data: Path) -> None:
         self._directory = WalDirectory(data, "")
         self._known: Inventory | None = None
         self._reported: set[str] = set()
@@ -45,6 +45,20 @@ class ChainWatch:
         self._fits_one_page = True
         self._compared = ""
         """The digest of all backups when their last comparison with the inventory began."""
+
+    @property
+    @abstractmethod
+    def _archive(self) -> WalArchive: ...
+
+    @abstractmethod
+    def _inventory(self) -> Inventory | None: ...
+
+    @abstractmethod
+    def _request_check(self, change: str) -> None: ...
+
+    def _end(self, segment_size: int) -> Segment | None:
+        """Return the first segment that the store may still lack, or None if that is unknown."""
+        return self._directory.first_unarchived(segment_size)
 
     def run(self) -> NoReturn:
         while True:
@@ -57,7 +71,7 @@ class ChainWatch:
 
     def step(self) -> None:
         """Request one check for each change. Raises ArchiveError, OSError, ValueError."""
-        known = inventory.read(self._data, self._archive.store)
+        known = self._inventory()
         if known != self._known:
             self._known, self._reported = known, set()
             self._backups_left, self._segments_left = [], range(0)
@@ -66,8 +80,7 @@ class ChainWatch:
             return
         change = self._changed_backup(known) or self._missing_wal(known)
         if change and change not in self._reported:
-            logger.info("the archive needs a check: %s", change)
-            (self._data.parent / STATE_DIRECTORY / CHECK_REQUEST).touch()
+            self._request_check(change)
             self._reported.add(change)
 
     def _changed_backup(self, known: Inventory) -> str:
@@ -99,7 +112,7 @@ class ChainWatch:
     def _missing_wal(self, known: Inventory) -> str:
         *_, newest = known.chain
         start = Segment.parse(BackupName.parse(newest).start, known.segment_size)
-        end = self._directory.first_unarchived(start.size)
+        end = self._end(start.size)
         if end is None:
             return ""
         numbers = self._segments_left or range(start.number, end.number)
@@ -127,3 +140,22 @@ class ChainWatch:
         first, last = needed[0], needed[-1]
         # Without compression, the object has exactly the name, and a listing after it would skip it.
         return set(takewhile(lambda name: name[: len(last)] <= last, self._archive.names(after=first[:-1])))
+
+
+class ChainWatch(Watch):
+    """Watches the cluster's own archive. Only the leader has an inventory, so others send nothing."""
+
+    def __init__(self, data: Path, archive: WalArchive) -> None:
+        super().__init__(data)
+        self._data, self._own = data, archive
+
+    @property
+    def _archive(self) -> WalArchive:
+        return self._own
+
+    def _inventory(self) -> Inventory | None:
+        return inventory.read(self._data, self._own.store)
+
+    def _request_check(self, change: str) -> None:
+        logger.info("the archive needs a check: %s", change)
+        (self._data.parent / STATE_DIRECTORY / CHECK_REQUEST).touch()

@@ -58,6 +58,50 @@ def interval_of(variables: Mapping[str, str]) -> float:
         return INTERVAL
 
 
+class Series:
+    """The pieces of the current segment that one store has got. Call :meth:`end_unless` before the other methods."""
+
+    def __init__(self, directory: WalDirectory, archive: WalArchive) -> None:
+        self._directory, self._archive = directory, archive
+        self._sent: _Sent | None = None
+
+    def end_unless(self, current: Segment | None) -> str:
+        """End the series of any other segment, and return that segment's name, or ''."""
+        if self._sent is None or self._sent.piece.segment == str(current):
+            return ""
+        ended, self._sent = self._sent.piece.segment, None
+        return ended
+
+    def is_sent(self, file: BinaryIO, segment: Segment) -> bool:
+        if self._sent is None:
+            return False
+        end = self._sent.piece.end
+        return _read(file, end - PAGE, PAGE) == self._sent.last_page and written_end(file, segment, end) == end
+
+    def send(self, file: BinaryIO, segment: Segment) -> Piece | None:
+        """Upload the next piece. Return None if nothing is written. Raises ArchiveError, OSError."""
+        began, sent = time.time(), self._sent
+        if sent and _checksum(file, 0, sent.piece.end - PAGE) != sent.checksum:
+            sent = None
+        start = sent.piece.end - PAGE if sent else 0
+        if (end := written_end(file, segment, start)) <= start:
+            self._sent = None
+            return None
+        # Each page is read for the record before it is read for the upload. A later change is thus always noticed.
+        checksum = _checksum(file, start, end - PAGE, sent.checksum if sent else 0)
+        last_page = _read(file, end - PAGE, PAGE)
+        covers = int((began - UNWRITTEN_FOR) * 1000)
+        piece = Piece(str(segment), sent.piece.series if sent else covers, covers, start, end)
+        stored = self._archive.push_tail(piece, self._content(file, segment, start, end))
+        self._sent = _Sent(piece, checksum, last_page)
+        return stored
+
+    def _content(self, file: BinaryIO, segment: Segment, start: int, end: int) -> Iterator[bytes]:
+        yield from _pieces(file, start, end)
+        if not (self._directory.path / str(segment)).exists():
+            raise Postponed(f"{segment} was archived and reused while it was read")
+
+
 class TailSender:
     """Call :meth:`run`, or :meth:`step` every second, from one thread. ``on_sent`` gets each stored piece."""
 
@@ -70,7 +114,7 @@ class TailSender:
         """Times of the last step as a primary, and of the archive's end. 0 means none and unknown."""
         self._begun: dict[str, float] = {}
         """For each unarchived segment, a time at which it had no WAL yet."""
-        self._sent: _Sent | None = None
+        self._series = Series(self._directory, archive)
         self._follows = ""
         self._cleaner = TailCleaner(archive)
         self._next_attempt = self._pause = 0.0
@@ -110,22 +154,15 @@ class TailSender:
             note_archived_until(self._data, self._covered or None)
 
     def _catch_up(self, current: Segment | None) -> None:
-        if self._sent and self._sent.piece.segment != str(current):
-            self._cleaner.add(self._sent.piece.segment)
-            self._sent = None
+        if ended := self._series.end_unless(current):
+            self._cleaner.add(ended)
         self._cleaner.step()
         if current:
             with (self._directory.path / str(current)).open("rb", buffering=0) as file:
-                if self._is_sent(file, current):
+                if self._series.is_sent(file, current):
                     self._covered = self._looked
                 elif self._looked >= self._covered + self._interval and time.monotonic() >= self._next_attempt:
                     self._send(file, current)
-
-    def _is_sent(self, file: BinaryIO, segment: Segment) -> bool:
-        if self._sent is None:
-            return False
-        end = self._sent.piece.end
-        return _read(file, end - PAGE, PAGE) == self._sent.last_page and written_end(file, segment, end) == end
 
     def _send(self, file: BinaryIO, segment: Segment) -> None:
         self._next_attempt = time.monotonic() + self._interval / 2
@@ -135,25 +172,10 @@ class TailSender:
             self._pause = min(2 * self._pause + TICK, RETRY)
             return
         self._pause = 0
-        began, sent = time.time(), self._sent
-        if sent and _checksum(file, 0, sent.piece.end - PAGE) != sent.checksum:
-            sent = None
-        start = sent.piece.end - PAGE if sent else 0
-        if (end := written_end(file, segment, start)) <= start:
-            self._sent = None
-            return
-        # Each page is read for the record before it is read for the upload. A later change is thus always noticed.
-        checksum = _checksum(file, start, end - PAGE, sent.checksum if sent else 0)
-        last_page = _read(file, end - PAGE, PAGE)
-        covers = int((began - UNWRITTEN_FOR) * 1000)
-        piece = Piece(str(segment), sent.piece.series if sent else covers, covers, start, end)
-        self._on_sent(self._archive.push_tail(piece, self._content(file, segment, start, end)))
-        self._sent, self._covered = _Sent(piece, checksum, last_page), began
-
-    def _content(self, file: BinaryIO, segment: Segment, start: int, end: int) -> Iterator[bytes]:
-        yield from _pieces(file, start, end)
-        if not (self._directory.path / str(segment)).exists():
-            raise Postponed(f"{segment} was archived and reused while it was read")
+        began = time.time()
+        if piece := self._series.send(file, segment):
+            self._on_sent(piece)
+            self._covered = began
 
     def _follows_archive(self, segment: Segment) -> bool:
         """True if the archive has the previous segment. If not, the tail is useless, or archiving is off."""

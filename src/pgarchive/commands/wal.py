@@ -82,11 +82,13 @@ def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     if variables.get(COPY):
         from pgarchive.copy.follower import Follower
         from pgarchive.copy.heartbeats import Heartbeats
+        from pgarchive.copy.watch import CopyWatch
 
         follower, heartbeats = Follower(options.data, archive, variables), Heartbeats(options.data, variables)
         service = Service(options.data, archive, volume, heartbeats)
         threads["tails"] = TailSender(options.data, archive, interval, follower.add).run
         threads |= {"copy": follower.run, "copy's heartbeats": heartbeats.run}
+        threads["copy's chain"] = CopyWatch(options.data, variables).run
     else:
         service = Service(options.data, archive, volume)
         threads["tails"] = TailSender(options.data, archive, interval).run

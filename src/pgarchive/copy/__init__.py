@@ -12,5 +12,6 @@ Modules:
 * ``stores``: opens and claims the copy, and streams one object into it.
 * ``follower``, ``heartbeats``: the archiver's threads, which copy the current WAL and show that the cluster runs.
 * ``missing``, ``comparison``: which objects the copy lacks, and the job that copies them.
-* ``state``: the local files in which both report.
+* ``watch``: the archiver's thread that requests that job if objects vanish from the copy.
+* ``state``: the local files in which they all report.
 """

@@ -1,7 +1,8 @@
 """Copies the leader's current WAL and tails, seconds after the first archive has them.
 
 The names come from ``pg_wal``, so it does not matter which member or program has uploaded a file. No queue can
-overflow, and no upload waits for this thread.
+overflow, and no upload waits for this thread. While the first store is late, files and tails come from ``pg_wal`` too,
+because a provider may block the bucket long before it stops the machines.
 
 Invariant: files are copied in the order of a recovery, because one gap hides all later commits. The follower skips
 only what it cannot get, or a long backlog, and then requests a comparison.
@@ -20,6 +21,7 @@ from typing import NoReturn
 from pgarchive import inventory
 from pgarchive.archiver.archived_until import archived_until
 from pgarchive.archiver.tail_cleaner import TailCleaner
+from pgarchive.archiver.tail_sender import Series, interval_of
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.copy import stores
 from pgarchive.copy.state import FOLLOWER, HEARTBEAT, VARIABLE, State
@@ -37,7 +39,7 @@ TICK, RETRY = 1.0, 5.0
 BACKLOG = 256
 """The most segments that the follower catches up. The comparison copies more, and may start from a newer backup."""
 FOR_FIRST = 10.0
-"""Seconds that the first store has to take a complete file. Then the copy gets it from ``pg_wal``."""
+"""Seconds that the first store has to take written WAL. Then the copy gets it from ``pg_wal``."""
 
 
 class Follower:
@@ -52,6 +54,8 @@ class Follower:
         """The number of the first segment on that timeline that the copy may lack."""
         self._pieces: tuple[Piece, ...] = ()
         self._copied: set[Piece] = set()
+        self._interval, self._sent_at = interval_of(variables), 0.0
+        self._writable_since: float | None = None
 
     @cached_property
     def _copy(self) -> WalArchive:
@@ -61,6 +65,10 @@ class Follower:
     @cached_property
     def _cleaner(self) -> TailCleaner:
         return TailCleaner(self._copy)
+
+    @cached_property
+    def _series(self) -> Series:
+        return Series(self._directory, self._copy)
 
     def add(self, piece: Piece) -> None:
         """Note a piece that the first archive has got. Another thread calls this, and never waits."""
@@ -80,12 +88,14 @@ class Follower:
     def step(self) -> None:
         """Copy what is due, and note how far the copy reaches. Raises ArchiveError, OSError, ValueError."""
         if not self._leads():
-            self._timeline = None
+            self._timeline = self._writable_since = None
             self._state.resign()
             return
         self._state.lead()
         # In this order, the copy has at least the WAL up to the time once it has the files.
-        until, pieces = archived_until(self._data) or time.time(), self._pieces
+        now = time.time()
+        until, pieces = archived_until(self._data) or now, self._pieces
+        is_late = self._is_first_late(until, now)
         size = self._directory.segment_size()
         end = self._directory.first_unarchived(size) if size else None
         if end is None:
@@ -95,10 +105,19 @@ class Follower:
             return
         if timeline != self._timeline or end.number - self._next > BACKLOG:
             self._begin(timeline, end)
-        while self._is_due(segment := timeline.segment(self._next, end.size), end):
+        while self._is_due(segment := timeline.segment(self._next, end.size), end, 0 if is_late else FOR_FIRST):
             self._copy_segment(segment)
-        if self._copy_tail(segment, pieces) and not self._state.problem(HEARTBEAT):
-            self._state.note_until(until)
+        if is_late:
+            has_all, until = self._send_tail(segment), now
+        else:
+            has_all = self._copy_tail(segment, pieces)
+        if has_all and not self._state.problem(HEARTBEAT):
+            self._state.note_until(max(until, self._state.until or 0))
+
+    def _is_first_late(self, until: float, now: float) -> bool:
+        """After a start or a promotion, the first store gets the full time again."""
+        self._writable_since = (self._writable_since or now) if self._directory.accepts_writes() else None
+        return max(until, self._writable_since or now) < now - max(FOR_FIRST, 1.5 * self._interval)
 
     def _leads(self) -> bool:
         """A primary goes on while it stops, for its last file. Among standbys, only the leader has an inventory."""
@@ -127,10 +146,10 @@ class Follower:
         if timeline.ancestors and self._copy.timeline(timeline.number) not in (None, timeline):
             raise ForeignContent(f"timeline {timeline.number} in {self._copy} does not continue this member's WAL")
 
-    def _is_due(self, segment: Segment, end: Segment) -> bool:
+    def _is_due(self, segment: Segment, end: Segment, for_first: float) -> bool:
         if segment.number < end.number:
             return True
-        return self._waiting_for(str(segment)) > FOR_FIRST and self._directory.accepts_writes()
+        return self._waiting_for(str(segment)) > for_first and self._directory.accepts_writes()
 
     def _waiting_for(self, name: str) -> float:
         """Return the seconds for which the first archive has not taken a complete file, or 0."""
@@ -141,7 +160,7 @@ class Follower:
         Budget().check(SMALL_TRANSFER)
         self._copy_file(str(segment))
         self._next = segment.number + 1
-        if self._copied:
+        if self._series.end_unless(None) or self._copied:
             self._copied.clear()
             self._cleaner.add(str(segment))
         self._cleaner.step()
@@ -194,3 +213,18 @@ class Follower:
                 return False
             self._copied.add(piece)
         return True
+
+    def _send_tail(self, segment: Segment) -> bool:
+        """Upload the written part of this segment in a series of its own. Return True if the copy has all WAL."""
+        current = self._directory.current()
+        if current != segment:
+            # Nothing was written since the previous segment was completed.
+            return current is None and str(segment) not in self._directory.waiting()
+        self._series.end_unless(segment)
+        with (self._directory.path / str(segment)).open("rb", buffering=0) as file:
+            if self._series.is_sent(file, segment):
+                return True
+            if time.monotonic() < self._sent_at + self._interval:
+                return False
+            self._sent_at = time.monotonic()
+            return self._series.send(file, segment) is not None

@@ -38,6 +38,8 @@ class State:
         self.request = self._directory / "comparison-wanted"
         self.namesakes = self._directory / "namesakes"
         """Has the warning about other archives of the cluster's name in the second store."""
+        self.inventory = self._directory / "inventory.json"
+        """Has the copy's newest chain, as the last complete comparison saw it."""
         self._running = self._directory / "comparing"
         self._until, self._findings = self._directory / "until", self._directory / "findings.json"
 

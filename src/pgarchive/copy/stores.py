@@ -79,6 +79,9 @@ def explain(error: Exception, copy: Mapping[str, str]) -> str:
         return str(error)
     if isinstance(error, NotOwner):
         return f"{error}. To fix: change {FIELD}.destination"
+    if "set AWS_REGION" in str(error):
+        # That variable is the first store's.
+        return str(error).replace("AWS_REGION", f"{FIELD}.region")
     if isinstance(error, Refused):
         return f"{error}. To fix: check the credentials in {FIELD}.secretName, and then delete the pods one at a time"
     return f"{error}. To fix: check that store, {FIELD}.destination and {FIELD}.endpoint"

@@ -16,8 +16,11 @@ FIRST_IS_SOUND = "The first archive is not affected"
 
 
 def with_copy(sound: DerivedCondition, archive: Archive, observed: Observed, was: str) -> DerivedCondition:
-    """Complete BackedUp for a first archive without a problem. ``was`` is the message of a stored CopyBehind."""
+    """Complete BackedUp for backups without a known fault. ``was`` is the message of a stored CopyBehind."""
     copy = archive.copy
+    if sound.status is None:
+        # While the first store is unreachable, the user needs to know how far the copy reaches.
+        return replace(sound, message=f"{sound.message}. {_problem(copy) or _state(copy)}") if copy else sound
     if copy is None:
         problem = _ignored(observed)
     elif was and not (copy.late or copy.broken or copy.problem or copy.within):
@@ -26,7 +29,8 @@ def with_copy(sound: DerivedCondition, archive: Archive, observed: Observed, was
     else:
         problem = _problem(copy)
     if problem:
-        return replace(sound, status=False, reason=Reason.COPY_BEHIND, message=f"{problem}. {FIRST_IS_SOUND}")
+        message = problem if archive.problem else f"{problem}. {FIRST_IS_SOUND}"
+        return replace(sound, status=False, reason=Reason.COPY_BEHIND, message=message)
     return replace(sound, message=f"{sound.message}. {_state(copy)}") if copy else sound
 
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from pgarchive import environment, renewal, retention
+from pgarchive import environment, inventory, renewal, retention
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.catalog import directories_of
@@ -22,6 +22,7 @@ from pgarchive.contents import Contents
 from pgarchive.copy import comparison, stores
 from pgarchive.copy.state import COMPARISON, VARIABLE, State
 from pgarchive.errors import ArchiveError
+from pgarchive.inventory import Inventory
 from pgarchive.ownership.guard import require_owner
 from pgarchive.ownership.record import version_in, with_version, without_version
 from pgarchive.succession.namesakes import Namesakes
@@ -38,6 +39,7 @@ PATIENCE = 60.0
 """Seconds for which a store may fail. Finished parts are not sent again, so giving up costs little."""
 INTERVAL = 3600
 """Seconds between two comparisons."""
+EMPTIED = "its base backups were deleted"
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -66,7 +68,7 @@ def run(variables: Mapping[str, str], data: Path, state: State) -> None:
     retained = base_backups.settings_of(of_copy).retained
     policy = retention.Policy.of_number_to_retain(retained) if retained else None
     stores.claim(copy.stores[-1], of_copy)
-    _record(state, _check(copy))
+    _record(state, copy, _check(copy))
     require_owner(first.store)
     comparison.copy_origin(Namesakes(variables), Namesakes(of_copy))
     comparison.copy_records(first, copy)
@@ -79,16 +81,26 @@ def run(variables: Mapping[str, str], data: Path, state: State) -> None:
     comparison.catch_up(first, copy, policy, on_copied)
     for earlier, earlier_copy in _other_versions(variables, of_copy):
         comparison.catch_up(earlier, earlier_copy, policy, on_copied)
-    contents = _check(copy)
+    contents = _check_with_inventory(copy, state)
     renewal.renew_records(copy)
     renewal.renew_histories(copy, contents, data / "pg_wal", WalDirectory(data, "").latest_timeline())
     remaining, _ = base_backups.expire(copy, contents, retained)
     base_backups.expire_earlier_versions(of_copy, remaining, retained)
-    _record(state, remaining)
+    _record(state, copy, remaining)
 
 
 def _check(copy: Archive) -> Contents:
     return survey(copy, read_contents(copy))
+
+
+def _check_with_inventory(copy: Archive, state: State) -> Contents:
+    """Each digest is older than the survey, so that a change in between causes another comparison."""
+    sentinels = inventory.digest_of_sentinels(copy.store)
+    contents = read_contents(copy)
+    if contents.backups:
+        chain = inventory.digests_of_backups(copy.store, [link.name for link in contents.links(contents.backups[-1])])
+        inventory.write_file(state.inventory, Inventory(str(copy.store), sentinels, chain, contents.segment_size))
+    return survey(copy, contents)
 
 
 def _other_versions(variables: Mapping[str, str], of_copy: Mapping[str, str]) -> Iterator[tuple[Archive, Archive]]:
@@ -101,8 +113,10 @@ def _other_versions(variables: Mapping[str, str], of_copy: Mapping[str, str]) ->
                 yield open_archive(source, PATIENCE), copy
 
 
-def _record(state: State, contents: Contents) -> None:
-    state.note_findings(findings(contents))
+def _record(state: State, copy: Archive, contents: Contents) -> None:
+    """A copy that has lost all its backups must not look like one that gets its first."""
+    is_emptied = not contents.backups and inventory.read_file(state.inventory, copy.store)
+    state.note_findings(findings(contents) or ({"broken": EMPTIED} if is_emptied else {}))
 
 
 def findings(contents: Contents) -> dict[str, Any]:

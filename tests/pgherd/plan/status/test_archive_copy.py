@@ -17,7 +17,7 @@ LATE = {"since": SINCE, "behind": BEHIND, "late": True, "problem": "403 AccessDe
 SOUND = ". The first archive is not affected"
 
 
-def leader(copy: dict[str, Any], **first: str) -> One:
+def leader(copy: dict[str, Any], **first: object) -> One:
     return LEADER.but(tags={"archive": {**BACKUPS, **first, "copy": {"leads": True, **copy}}})
 
 
@@ -57,7 +57,16 @@ def test_a_copy_that_is_late_or_unusable_is_a_warning(copy: dict[str, Any], prob
 
 def test_problems_of_the_first_archive_take_precedence() -> None:
     assert backed_up(leader(LATE, broken="a gap")).startswith("False NotRestorable")
-    assert backed_up(leader(LATE, problem="no answer", failing=BEHIND)).startswith("True Restorable")
+
+
+def test_an_unreachable_first_store_does_not_hide_the_copy() -> None:
+    outage, current = {"problem": "no answer", "failing": BEHIND}, {"since": SINCE, "within": 30}
+    problem = f"spec.backup.copy may lack the commits since {BEHIND}: 403 AccessDenied"
+    assert backed_up(leader(LATE, **outage)) == f"False CopyBehind: {problem}"
+    assert backed_up(leader(current, **outage)).endswith("to less than 30 s ago")
+    unknown = "Unknown Unknown: the backups cannot be checked: no answer"
+    assert backed_up(leader(LATE, **outage, unconfirmed=True)) == f"{unknown}. {problem}"
+    assert backed_up(leader(current, **outage, unconfirmed=True)).startswith(f"{unknown}. The copy reaches from")
 
 
 def test_a_failover_does_not_end_the_warning_before_the_copy_answers() -> None:

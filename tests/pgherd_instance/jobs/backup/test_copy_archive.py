@@ -2,23 +2,31 @@
 
 from __future__ import annotations
 
+import json
+import logging
+import os
+import random
+import re
 import subprocess
 import sys
 import uuid
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import datetime, timedelta
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 import psycopg
 import pytest
 
-from pgarchive import backup, holds, tails, target_search
+from pgarchive import backup, environment, holds, tails, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.choose import Impossible, Target
 from pgarchive.copy.state import VARIABLE, State
+from pgarchive.copy.watch import CopyWatch
 from pgarchive.names import BackupName
 from pgarchive.ownership import guard, heartbeat, record
 from pgarchive.sentinel import Backup
@@ -26,11 +34,14 @@ from pgherd_instance.config import wal_environment
 from tests.pgarchive.databases import Database, place
 from tests.pgarchive.servers import MAJOR, Pod
 from tests.pgherd_instance.jobs.backup.pod_environment import pod_environment
+from tests.support.host import control_groups
 from tests.support.host.polling import eventually
-from tests.support.stores.object_stores import Servers
+from tests.support.host.scratch import on_disk
+from tests.support.stores.object_stores import BUCKET, Servers, s3_client
 from tests.support.stores.scripted_store import Fault, ScriptedStore, method, scripted_store
 
 pytestmark = [pytest.mark.long, pytest.mark.cluster, pytest.mark.xdist_group("archive-copy")]
+logger = logging.getLogger(__name__)
 
 DENIED, FULL = Fault(403, "AccessDenied"), Fault(403, "QuotaExceeded", "The bucket is full")
 HANGS = Fault(delay=3600)
@@ -193,14 +204,45 @@ def test_a_killed_comparison_lists_no_partial_backup_and_sends_no_part_again(lea
     assert not [call for call in leader.far.calls if call.method == "PUT" and call.path.endswith(tuple(finished))]
 
 
-def test_objects_that_vanish_from_the_copy_return(leader: Leader) -> None:
+@pytest.mark.parametrize("lost", ["", "part_001", "_sentinel", "wal_005/"], ids=["all", "part", "sentinel", "WAL"])
+def test_objects_that_vanish_from_the_copy_are_noticed_and_return(leader: Leader, lost: str) -> None:
+    watch = CopyWatch(leader.database.data, environment.read(leader.database.folder / "environment"))
+
+    def is_noticed() -> bool:
+        leader.state.request.unlink(missing_ok=True)
+        watch.step()
+        return leader.state.request.exists()
+
+    assert not is_noticed()
     time = leader.commit(switch=True)
-    eventually(lambda: leader.reaches(time))
+    eventually(lambda: leader.reaches(time) and leader.state.until > time.timestamp())
+    assert not is_noticed()
     root = leader.copy.stores[-1]
-    root.delete([one.name for one in root.tree("")])
+    root.delete([one.name for one in root.tree("") if lost in one.name])
+    eventually(is_noticed, "a comparison is requested")
+    with leader.far.meeting(DENIED, lambda call: call.method == "PUT" and "_005" in call.path):
+        assert leader.compare() == 1
+        assert leader.state.report()["broken"]
     assert leader.compare() == 0
     assert leader.reaches(time)
     assert record.read(root)
+    assert "broken" not in leader.state.report()
+    assert not is_noticed()
+
+
+def test_the_archiver_notices_an_emptied_copy(leader: Leader) -> None:
+    eventually(lambda: "within" in leader.state.report())
+    leader.state.request.unlink(missing_ok=True)
+    leader.copy.store.delete([one.name for one in leader.copy.store.tree("")])
+    eventually(leader.state.request.exists, "a comparison is requested")
+    assert "the copy needs a comparison" in (leader.database.folder / "archiver.log").read_text()
+
+
+def test_a_wrong_region_is_named_with_the_field_of_the_copy(servers: Servers) -> None:
+    with running(servers.variables("azure", path()), servers.variables("s3", path())) as leader:
+        leader.far.meet(Fault(400, "AuthorizationHeaderMalformed"))
+        assert leader.compare() == 1
+        assert "set spec.backup.copy.region to" in leader.state.problem("comparison")
 
 
 def test_nothing_is_written_to_the_copy_of_another_cluster(servers: Servers) -> None:
@@ -226,6 +268,27 @@ def test_without_the_first_store_the_copy_gets_complete_files_and_can_replace_it
             leader.copy.wal.push(leader.database.data / "pg_wal" / name)
 
 
+@pytest.mark.parametrize("fault", [DENIED, HANGS], ids=["refuses", "hangs"])
+def test_without_the_first_store_the_copy_still_gets_tails(leader: Leader, fault: Fault) -> None:
+    time = leader.commit()
+    eventually(lambda: leader.reaches(time), "the copy has a tail of the first store")
+    with leader.near.meeting(fault):
+        for switch in (False, False, True, False):
+            time = leader.commit(switch=switch)
+            eventually(partial(leader.reaches, time), "the copy has the commit")
+            logger.info("the copy had the commit after %s", datetime.now(time.tzinfo) - time)
+        eventually(lambda: leader.state.until > time.timestamp(), "the report has it too")
+    if fault is DENIED:
+        eventually(lambda: not leader.waiting(), "the first store takes WAL again")
+        time = leader.commit()
+        eventually(lambda: leader.reaches(time), "the tails of both series fit together")
+        assert leader.compare() == 0
+        assert "broken" not in leader.state.report()
+        old = set(tails.listed(leader.copy.store))
+        leader.commit(switch=True)
+        eventually(lambda: old.isdisjoint(tails.listed(leader.copy.store)), "the segment has replaced both series")
+
+
 def test_an_emptied_first_store_takes_nothing_from_the_copy(leader: Leader) -> None:
     time = leader.commit(switch=True)
     eventually(lambda: leader.reaches(time))
@@ -245,6 +308,110 @@ def test_credentials_that_may_not_delete_are_enough(leader: Leader) -> None:
         assert leader.compare() == 0
         assert read_contents(leader.copy).backups[-1].name == newest.name
         assert not leader.problem
+
+
+def age(leader: Leader, name: str, days: int) -> None:
+    """Move a backup into the past in both stores."""
+    sentinel = BackupName.parse(name).sentinel
+    document = json.loads(b"".join(leader.first.store.read(sentinel)))
+    del document["Checksum"]
+    for key in ("StartTime", "FinishTime"):
+        document[key] = (datetime.fromisoformat(document[key]) - timedelta(days=days)).isoformat()
+    for archive in (leader.first, leader.copy):
+        archive.store.write(sentinel, [json.dumps(document).encode()])
+
+
+@pytest.mark.parametrize("kind", ["azure", "minio"], ids=["plain", "Object Lock"])
+def test_the_copy_expires_by_its_own_retention(servers: Servers, kind: str) -> None:
+    """The copy keeps two backups and two days. The first archive keeps everything."""
+    with running(servers.variables("s3", path()), servers.variables(kind, path())) as leader:
+        names = []
+        for _ in range(4):
+            leader.commit(switch=True)
+            names.append(leader.back_up().name)
+            assert leader.compare() == 0
+        for name, days in zip(names, (10, 9, 3), strict=False):
+            age(leader, name, days)
+        assert leader.compare() == 0
+        kept = read_contents(leader.copy)
+        assert [one.name for one in kept.backups] == names[2:]
+        assert str(min(kept.segments)) == BackupName.parse(names[2]).start
+        assert not [one for name in names[:2] for one in leader.copy.store.tree(BackupName.parse(name).directory)]
+        assert [one.name for one in read_contents(leader.first).backups] == names
+
+        leader.far.calls.clear()
+        assert leader.compare() == 0
+        assert not [call for call in leader.far.calls if call.method == "PUT" and "basebackups_005" in call.path]
+        assert min(read_contents(leader.copy).segments) == min(kept.segments), "expired WAL does not return"
+        time = leader.commit()
+        eventually(lambda: leader.reaches(time) and not leader.problem)
+
+
+def test_object_lock_keeps_the_copy_from_a_deletion_with_its_own_key(servers: Servers) -> None:
+    with running(servers.variables("s3", path()), variables := servers.variables("minio", prefix := path())) as leader:
+        (leader.database.data / "needs-several-requests").write_bytes(random.Random(0).randbytes(20 << 20))
+        leader.back_up()
+        assert leader.compare() == 0
+        leader.commit(switch=True)
+        time = leader.commit()
+        eventually(lambda: leader.reaches(time) and not leader.problem, "the copy has a commit in a tail")
+        leader.far.meet(DENIED)
+        before = stored_bytes(leader.copy, "basebackups_005", "wal_005")
+        leader.copy.store.delete([one.name for one in leader.copy.store.tree("")])
+        assert not read_contents(leader.copy).backups
+
+        client = s3_client(variables["AWS_ENDPOINT"])
+        listed = client.list_object_versions(Bucket=BUCKET, Prefix=prefix)
+        part = next(one for one in listed["Versions"] if "part_001" in one["Key"])
+        with pytest.raises(client.exceptions.ClientError, match="WORM"):
+            client.delete_object(Bucket=BUCKET, Key=part["Key"], VersionId=part["VersionId"])
+        for marker in listed["DeleteMarkers"]:
+            client.delete_object(Bucket=BUCKET, Key=marker["Key"], VersionId=marker["VersionId"])
+        assert before.items() <= stored_bytes(leader.copy, "basebackups_005", "wal_005").items()
+        assert leader.reaches(time)
+
+
+def peak_of(process: subprocess.Popen[bytes]) -> int:
+    """Wait for the process, and return the most bytes that it had in memory."""
+    peak = 0
+
+    def has_ended() -> bool:
+        nonlocal peak
+        if found := re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text()):
+            peak = int(found[1]) << 10
+        return process.poll() is not None
+
+    eventually(has_ended, "the comparison has ended", 600)
+    logger.info("the comparison took at most %d MiB", peak >> 20)
+    return peak
+
+
+@pytest.mark.skipif(not control_groups.are_available(), reason="needs root and cgroups version 1")
+def test_five_gigabytes_are_copied_within_one_gibibyte() -> None:
+    """The limit includes the server, its archiver, the backup and this test. The stores are outside."""
+    with Servers() as servers, on_disk(), control_groups.cgroup("memory") as group:
+        first, copy = (servers.variables("s3", path()) for _ in range(2))
+        (group / "memory.limit_in_bytes").write_text(str(1 << 30))
+        control_groups.move([os.getpid()], group)
+        with running(first, copy) as leader:
+            noise, file = random.Random(0).randbytes(1_000_000), leader.database.data / "noise"
+            with file.open("wb") as opened:
+                opened.writelines(noise for _ in range(1000))
+            for number in range(4):
+                os.link(file, f"{file}-{number}")
+            made = leader.back_up()
+            # The proxies would hold each request in memory.
+            for directory in ("environment", "env-copy"):
+                (leader.database.folder / directory / "AWS_ENDPOINT").write_text(first["AWS_ENDPOINT"])
+            time, process = leader.commit(switch=True), leader.start_comparison()
+            assert peak_of(process) < 200 << 20
+            assert process.returncode == 0
+            directory = BackupName.parse(made.name).directory
+            sizes = [{one.name: one.size for one in side.store.tree(directory)} for side in (leader.first, leader.copy)]
+            assert sizes[0] == sizes[1]
+            assert sum(sizes[1].values()) > 5e9
+            eventually(lambda: leader.reaches(time))
+        assert "oom_kill 0" in (group / "memory.oom_control").read_text()
 
 
 def test_the_copy_never_gets_a_credential_of_the_first_store(servers: Servers) -> None:
