@@ -1,6 +1,6 @@
 """A copy that was stopped at any object restores exactly, or refuses for a cause. Each backup that it lists restores.
 
-CI runs a sample, and ``make test-archive`` 200 cases.
+CI runs a sample, and ``make test-long`` 200 cases.
 """
 
 from __future__ import annotations
