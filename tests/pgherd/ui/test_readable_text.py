@@ -23,6 +23,7 @@ def test_the_restore_command_means_the_same_in_any_shell() -> None:
     archive = SimpleNamespace(windows=[SimpleNamespace(start=chosen, end=chosen)], backups=[])
     line = SimpleNamespace(start=chosen, end=chosen, of=lambda _: [])
     content = dict.fromkeys(("until_now", "gaps", "others", "text", "refusal", "other", "steps", "base", "replay"), "")
+    content |= dict.fromkeys(("has_copy", "copy_problem", "is_only_copy", "is_from_copy"), "")
     content |= {"key": Key("shop", "acid-a"), "clock": clock_of("Asia/Tokyo"), "offers": Offers("shop", {})}
     content |= {"conditions": {}, "archive": archive, "line": line, "is_current": True, "chosen": chosen, "name": ""}
     page = TEMPLATES.get_template("recovery.html").render(content)
