@@ -10,13 +10,13 @@ import contextlib
 import os
 import re
 import threading
-import time
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from pgarchive.errors import NoMemory
+from pgarchive.waiting import attempts
 
 MEBIBYTE = 1 << 20
 NO_LIMIT = 2**60
@@ -177,12 +177,12 @@ class Budget:
         :raises NoMemory: the wait was in vain, or a quarter of the reserve is gone, and PostgreSQL needs our memory.
         :raises Exception: the error of another transfer.
         """
-        deadline = time.monotonic() + self._patience
-        while self._failure is None:
+        for _ in attempts(self._patience, PAUSE):
+            if self._failure is not None:
+                raise self._failure
             usage = self._memory.usage()
             if usage.spare >= size:
                 return
-            if usage.spare < -usage.reserve // 4 or time.monotonic() >= deadline:
-                raise NoMemory(usage.shortage(size))
-            time.sleep(PAUSE)
-        raise self._failure
+            if usage.spare < -usage.reserve // 4:
+                break
+        raise NoMemory(usage.shortage(size))

@@ -9,13 +9,13 @@ from __future__ import annotations
 import contextlib
 import json
 import re
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from pgarchive.errors import AlreadyStored, ConfigurationError, Damaged, Missing, Refused
 from pgarchive.store import Store
+from pgarchive.waiting import attempts
 
 CLUSTER, UID = "PGARCHIVE_CLUSTER", "PGARCHIVE_CLUSTER_UID"
 """Variables with this program's cluster, as ``NAMESPACE/NAME``, and its uid if that is known."""
@@ -136,11 +136,10 @@ def claim(store: Store, cluster: Cluster) -> Record:
     """
     _ensure(store, f"{CLAIMS}/{cluster.key}")
     keys = sorted({cluster.key, *_keys(store, CLAIMS)})
-    turn = time.monotonic() + (TURN * (1 + keys.index(cluster.key)) if len(keys) > 1 else 0)
-    while (stored := read(store)) is None and time.monotonic() < turn:
-        time.sleep(PAUSE)
-    if stored is not None:
-        return stored
+    turn = TURN * (1 + keys.index(cluster.key)) if len(keys) > 1 else 0
+    for _ in attempts(turn, PAUSE):
+        if (stored := read(store)) is not None:
+            return stored
     desired = Record(cluster)
     with contextlib.suppress(AlreadyStored):
         store.create(RECORD, [desired.encoded()])

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import time
-
 from pgherd.api.quantity import parse
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.operations import OperationRequest, ask
@@ -13,6 +10,7 @@ from pgherd.client.queries import rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
+from pgherd.client.waiting import attempts
 from pgherd.errors import Forbidden, PgherdError
 
 BYTES = "SELECT sum(pg_database_size(oid)) || ' ' || (SELECT sum(size) FROM pg_ls_waldir()) FROM pg_database"
@@ -43,15 +41,14 @@ async def _require_disk_space(session: Session, name: str) -> None:
 
 async def _read_sizes(session: Session, name: str) -> list[int]:
     """Return the bytes of the primary's databases and of its WAL. Raises PgherdError."""
-    deadline = time.monotonic() + SWITCHOVER
-    while True:
+    async for _ in attempts(SWITCHOVER, pause=0.5):
         members = await read_members(session, name)
         try:
             (sizes,) = await rows(session, await primary(session, name, members), members.superuser, BYTES)
+            return [int(size) for size in sizes.split()]
         except PgherdError as error:
-            may_switch_over = len(members.rows) > 1 and time.monotonic() < deadline
+            may_switch_over = len(members.rows) > 1
             if isinstance(error, Forbidden) or not may_switch_over:
                 raise
-            await asyncio.sleep(0.5)
-        else:
-            return [int(size) for size in sizes.split()]
+            failure = error
+    raise failure

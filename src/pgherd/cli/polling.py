@@ -18,6 +18,7 @@ from pgherd.client.objects import Object, conditions_of
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
+from pgherd.client.waiting import attempts
 from pgherd.conditions.details import details_of
 from pgherd.errors import Overloaded, PgherdError, Unreachable
 from pgjobs.keys import SHORT_REPLAY
@@ -32,17 +33,14 @@ async def until(poll: Callable[[], Awaitable[T | None]], seconds: float, otherwi
 
     An unreachable or overloaded server is retried.
     """
-    loop = asyncio.get_running_loop()
-    end = loop.time() + seconds
     trouble = ""
-    while loop.time() < end:
+    async for _ in attempts(seconds, PAUSE):
         try:
             if (answer := await poll()) is not None:
                 return answer
             trouble = ""
         except (Unreachable, Overloaded) as error:
             trouble = f" ({error})"
-        await asyncio.sleep(PAUSE)
     raise PgherdError(f"{otherwise}{trouble}")
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from datetime import UTC, datetime
 
 from pgherd.cli import output
@@ -19,6 +18,7 @@ from pgherd.client.recovery.timestamps import read_recovery_time
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
+from pgherd.client.waiting import attempts
 from pgherd.errors import PgherdError
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
 
@@ -63,14 +63,11 @@ async def _wait_for_primary(edit: ManifestEdit) -> None:
     """Wait for a primary. A restore works without one, but is aborted if one starts in the middle."""
     session, name = edit.session, edit.name
     output.note("waiting for a member to start without these parameters")
-    loop = asyncio.get_running_loop()
-    deadline = loop.time() + STARTS_WITHIN
     async with reporting_delays(session, name):
-        while loop.time() < deadline:
+        async for _ in attempts(STARTS_WITHIN, PAUSE):
             if await _has_primary(session, name):
                 return
             await edit.require()
-            await asyncio.sleep(PAUSE)
 
 
 async def _has_primary(session: Session, name: str) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import gc
 import os
 from dataclasses import dataclass
@@ -10,6 +9,7 @@ from pathlib import Path
 
 from pgherd.api.configuration.startup import log_form
 from pgherd.cli.invocation import Invocation, run
+from pgherd.client.waiting import attempts
 from pgherd.controllers.configuration import ConfigurationSource, load_configuration
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.kube.client import connect
@@ -67,9 +67,7 @@ async def _await_configuration(invocation: Invocation, environment: dict[str, st
 
     This is for a control plane that starts at the same time. On Kubernetes, the pod is restarted instead.
     """
-    loop = asyncio.get_running_loop()
-    end = loop.time() + patience
-    while True:
+    async for _ in attempts(patience, PAUSE):
         try:
             kube = await connect(invocation.chosen, invocation.context)
             try:
@@ -79,9 +77,10 @@ async def _await_configuration(invocation: Invocation, environment: dict[str, st
                 await load_configuration(kube, source)
             finally:
                 await kube.close()
+        except Forbidden:
+            raise
         except PgherdError as error:
-            if loop.time() > end or isinstance(error, Forbidden):
-                raise
-            await asyncio.sleep(PAUSE)
+            failure = error
         else:
             return
+    raise failure

@@ -11,11 +11,11 @@ import contextlib
 import fcntl
 import os
 import re
-import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, LiteralString
 
+from pgarchive.waiting import within
 from pgherd_instance.postgres import subscription_hold
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
@@ -132,6 +132,4 @@ def _reload(query: Query) -> None:
     """Return once the postmaster has passed the signal on. It reads the rules before it accepts another client."""
     before = list(query(_LOADED))
     query("SELECT pg_catalog.pg_reload_conf()")
-    deadline = time.monotonic() + RELOAD
-    while list(query(_LOADED)) == before and time.monotonic() < deadline:
-        time.sleep(0.01)
+    within(RELOAD, lambda: list(query(_LOADED)) != before)

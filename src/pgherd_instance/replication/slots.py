@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from psycopg import errors
 
+from pgarchive.waiting import SHORT_PAUSE
 from pgherd_instance.replication import Session
-from pgherd_instance.replication.catch_up import POLL_INTERVAL
 
 RELEASED_WITHIN = 30.0
 """Seconds that a terminated WAL sender may still hold its slot."""
@@ -84,4 +84,4 @@ class Slots:
             except errors.ObjectInUse:
                 if time.monotonic() > deadline:
                     raise
-                time.sleep(POLL_INTERVAL)
+                time.sleep(SHORT_PAUSE)

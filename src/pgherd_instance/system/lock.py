@@ -10,6 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import IO
 
+from pgarchive.waiting import within
+
 SLOTS = "pgherd_upgrade_"
 """Prefix of the lock holder's replication slots. They outlive it only while the old version replicates from the new."""
 FOLLOWS = "follows.json"
@@ -53,9 +55,7 @@ def holder(directory: Path) -> int:
 
 
 def await_release(directory: Path, *, seconds: float) -> None:
-    deadline = time.monotonic() + seconds
-    while is_held(directory) and time.monotonic() < deadline:
-        time.sleep(0.05)
+    within(seconds, lambda: not is_held(directory), pause=0.05)
 
 
 @contextlib.contextmanager

@@ -16,6 +16,7 @@ from pgherd.cli.local.home import ARCHIVE, LOGICAL_BACKUP, POOLER, Home, LocalSe
 from pgherd.cli.local.processes import CONFIGURATION, NAMESPACE, last_line
 from pgherd.cli.local.progress import Steps
 from pgherd.cli.local.session import local_session
+from pgherd.client.waiting import attempts
 from pgherd.controllers.registration import register
 from pgherd.errors import AlreadyExists, LocalError
 from pgherd.kube.resources import NAMESPACES, OPERATOR_CONFIGURATIONS, POSTGRESQLS, Resource
@@ -53,13 +54,11 @@ async def install(home: Home, settings: LocalSettings, manifest: Path | None, st
 
 async def _served(home: Home, settings: LocalSettings) -> None:
     """Wait until localkube answers and has written its kubeconfig."""
-    loop = asyncio.get_running_loop()
-    end = loop.time() + SERVED_WITHIN
-    while not (home.kubeconfig.is_file() and await asyncio.to_thread(_answers, settings.server)):
-        if loop.time() > end:
-            log = home.log("localkube")
-            raise LocalError(f"localkube does not answer at {settings.server}: {last_line(log)}. See {log}")
-        await asyncio.sleep(0.05)
+    async for _ in attempts(SERVED_WITHIN, pause=0.05):
+        if home.kubeconfig.is_file() and await asyncio.to_thread(_answers, settings.server):
+            return
+    log = home.log("localkube")
+    raise LocalError(f"localkube does not answer at {settings.server}: {last_line(log)}. See {log}")
 
 
 def _answers(server: str) -> bool:

@@ -6,7 +6,6 @@ which Services and Patroni find members. The user needs permission to create it.
 
 from __future__ import annotations
 
-import asyncio
 import json
 import secrets
 from collections.abc import Mapping, Sequence
@@ -15,6 +14,7 @@ from typing import Any
 from pgherd.client.recovery.inherited import untracked
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER
+from pgherd.client.waiting import attempts
 from pgherd.errors import KubernetesError, NotFound, PgherdError
 from pgherd.facts.pods import Pod, troubles
 from pgherd.kube.client import LogOptions
@@ -162,12 +162,10 @@ def _exit_code(pod: Pod) -> int | None:
 
 async def _ended(session: Session, reader: str) -> Pod:
     """Wait for the program to finish. Raises PgherdError if it cannot start or times out."""
-    deadline = asyncio.get_running_loop().time() + ENDS_WITHIN
-    while asyncio.get_running_loop().time() < deadline:
+    async for _ in attempts(ENDS_WITHIN, PAUSE):
         pod = await session.kube.get(PODS.at(session.namespace, reader))
         if _exit_code(pod) is not None or pod.status.phase == "Failed":
             return pod
         if found := "; ".join(troubles(pod)):
             raise PgherdError(f"the pod that reads the archive does not start: {found}")
-        await asyncio.sleep(PAUSE)
     raise PgherdError(f"the archive was not read within {ENDS_WITHIN} s")

@@ -15,6 +15,7 @@ from pgherd.client.recovery.archive import Window, restorable
 from pgherd.client.recovery.timestamps import RecoveryTime
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
+from pgherd.client.waiting import attempts
 
 LARGEST_SKEW = 5.0
 """Seconds to wait until the server's time has also passed on this machine."""
@@ -51,10 +52,12 @@ async def restorable_with(session: Session, name: str, timestamp: datetime) -> S
         return windows
     await rows(session, members.leader.name, members.superuser, COMMIT)
     (position,) = await rows(session, members.leader.name, members.superuser, CLOSE)
-    end = asyncio.get_running_loop().time() + SENT_WITHIN
-    while not reaches(windows[-1], timestamp, position) and asyncio.get_running_loop().time() < end:
-        await asyncio.sleep(PAUSE)
+    if reaches(windows[-1], timestamp, position):
+        return windows
+    async for _ in attempts(SENT_WITHIN, PAUSE):
         windows = await restorable(session, name) or windows
+        if reaches(windows[-1], timestamp, position):
+            break
     return windows
 
 

@@ -5,13 +5,13 @@ The label and the restarts use the caller's rights, not the operator's.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
 from pgherd.client.session import Session
+from pgherd.client.waiting import attempts
 from pgherd.desired import redirect
 from pgherd.desired.redirect import Route
 from pgherd.errors import Forbidden, PgherdError
@@ -146,8 +146,7 @@ async def restart(session: Session, name: str) -> str:
 
 async def is_available(session: Session, name: str, seconds: float) -> bool:
     """True if, within the timeout, all pods of the Deployment are new and available."""
-    end = asyncio.get_running_loop().time() + seconds
-    while asyncio.get_running_loop().time() < end:
+    async for _ in attempts(seconds, PAUSE):
         with suppress(PgherdError):
             deployment = await session.kube.get(DEPLOYMENTS.whole().at(session.namespace, name))
             status = deployment.get("status") or {}
@@ -155,7 +154,6 @@ async def is_available(session: Session, name: str, seconds: float) -> bool:
             counts = {status.get(key, 0) for key in ("replicas", "updatedReplicas", "availableReplicas")}
             if status.get("observedGeneration", 0) >= deployment["metadata"]["generation"] and counts == {wanted}:
                 return True
-        await asyncio.sleep(PAUSE)
     return False
 
 

@@ -15,6 +15,7 @@ from pgherd.client.transfers.section import Section
 from pgherd.client.transfers.validation import parsed
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
+from pgherd.client.waiting import attempts
 from pgherd.errors import Overloaded, PgherdError, Unreachable
 from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import PostgresOperation
@@ -212,16 +213,17 @@ class Watch:
 
     async def until_begun(self) -> None:
         """Wait for the operation of a new section. Raises PgherdError if no operator creates it."""
-        loop = asyncio.get_running_loop()
+        if self._operation is not None:
+            return
         known = {one.metadata.uid for one in self.state.finished}
-        end = loop.time() + TAKEN_UP_WITHIN + len(self.state.resource["spec"].get("users") or ()) * PER_USER
-        while self._operation is None:
-            if loop.time() > end:
-                fix = f"pgherd status {self.state.name} shows why, and {self.state.command} --cancel withdraws it"
-                raise PgherdError(f"no operator has started the {self.state.direction}. To fix: {fix}")
-            await asyncio.sleep(PAUSE)
+        users = len(self.state.resource["spec"].get("users") or ())
+        async for _ in attempts(TAKEN_UP_WITHIN + users * PER_USER, PAUSE):
             state = await self.until(lambda _: True)
             self._operation = self._operation or next((o for o in state.finished if o.metadata.uid not in known), None)
+            if self._operation is not None:
+                return
+        fix = f"pgherd status {self.state.name} shows why, and {self.state.command} --cancel withdraws it"
+        raise PgherdError(f"no operator has started the {self.state.direction}. To fix: {fix}")
 
     async def until_phase(self, *goals: Phase) -> State:
         """Wait for one of the phases or the end. Raises Stopped if the user is needed, or has changed the stage."""

@@ -6,7 +6,6 @@ than it could grow by quarters, and providers allow only a few changes a day.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -14,6 +13,7 @@ from pathlib import Path
 from pgarchive import data_size
 from pgarchive.progress import readable, say
 from pgarchive.sentinel import Backup
+from pgarchive.waiting import attempts
 from pgherd_instance.jobs.copy import copy_progress
 from pgherd_instance.system import disk_space, whole_files
 from pgherd_instance.system.volume import VolumeLayout
@@ -37,17 +37,18 @@ def await_for_backups(data: Path, chain: Sequence[Backup]) -> None:
 
 def await_for(data: Path, size: int) -> None:
     """Wait until the staging directory of ``data`` can have ``size`` bytes. Call it while the progress is reported."""
-    layout, deadline, progress = VolumeLayout(data), time.monotonic() + PATIENCE, copy_progress.read(data)
+    layout, progress = VolumeLayout(data), copy_progress.read(data)
     missing, volume = size - disk_space.used_by(layout.staging), disk_space.measure(layout.root)
     needed = volume.size - volume.free + missing
     with suppress(OSError):
         whole_files.write(layout.space_needed, str(needed // disk_space.MEBIBYTE))
     if missing <= volume.free:
         return
-    while missing > (volume := disk_space.measure(layout.root)).free and time.monotonic() < deadline:
+    for _ in attempts(PATIENCE, PAUSE):
+        if missing <= (volume := disk_space.measure(layout.root)).free:
+            break
         problem = f"the data needs {readable(needed)}, but the volume has {readable(volume.size)}"
         say(f"{copy_progress.WAITS}{problem}. If it does not grow, increase spec.volume.size")
-        time.sleep(PAUSE)
     say(progress)
 
 
@@ -62,13 +63,13 @@ def claim_for(layout: VolumeLayout, size: int) -> int:
 
 def await_beside(layout: VolumeLayout, size: int) -> None:
     """Wait until ``size`` bytes fit next to the member's data, or until :data:`PATIENCE` has passed."""
-    deadline = time.monotonic() + PATIENCE
     try:
-        while not (volume := disk_space.measure(layout.root)).has_space_for(size) and time.monotonic() < deadline:
+        for _ in attempts(PATIENCE, PAUSE):
+            if (volume := disk_space.measure(layout.root)).has_space_for(size):
+                return
             needed = volume.size - volume.free + size
             with suppress(OSError):
                 whole_files.write(layout.space_awaited, str(needed // disk_space.MEBIBYTE))
             say(f"waiting for the volume to grow: both copies need {readable(needed)}")
-            time.sleep(PAUSE)
     finally:
         layout.space_awaited.unlink(missing_ok=True)

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Protocol
 
 import pgjobs
+from pgarchive.waiting import within
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
@@ -109,20 +110,13 @@ def _checkpoint(job: Job, server: sessions.Session) -> None:
 
 def _wait_for_poolers(job: Job) -> None:
     job.say(pgjobs.Phase.STOP, "ready; the server stops next. Only poolers with pgherd's image hold their clients")
-    deadline = time.monotonic() + HELD_WITHIN
-    while not job.may_reach(Goal.SWITCH) and time.monotonic() < deadline:
-        time.sleep(0.02)
+    within(HELD_WITHIN, lambda: job.may_reach(Goal.SWITCH), pause=0.02)
 
 
 def _wait_until_all_paused(dcs: Dcs) -> None:
     """Wait until every member reports the pause. One that has not seen it would take over."""
-    deadline = time.monotonic() + PAUSED_WITHIN
-    while time.monotonic() < deadline:
-        members = dcs.read().members
-        if all(member.data.get("pause") for member in members):
-            return
-        time.sleep(0.1)
-    raise Refused(f"not every member has paused within {PAUSED_WITHIN:.0f} s")
+    if not within(PAUSED_WITHIN, lambda: all(member.data.get("pause") for member in dcs.read().members), pause=0.1):
+        raise Refused(f"not every member has paused within {PAUSED_WITHIN:.0f} s")
 
 
 def _main_program(layout: InstanceLayout) -> int:

@@ -17,11 +17,12 @@ from typing import LiteralString, NamedTuple
 
 from psycopg import sql
 
+from pgarchive.waiting import within
 from pgherd_instance.jobs.bootstrap.upgrade_objects import IDENTIFIERS, NAME, drop_objects
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.postgres.sessions import Session
-from pgherd_instance.replication import catch_up, limits, publishable
+from pgherd_instance.replication import limits, publishable
 from pgherd_instance.replication.slots import Slot, Slots, create_slot
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.lock import SLOTS
@@ -250,9 +251,7 @@ def await_last_change(conninfo: str, seconds: float) -> None:
             raise InstanceError(f"transaction {prepared[0]} is prepared, and only the previous version can commit it")
         server.execute(LAST_MARK)
         end, expected, own = position(conninfo).lsn, databases(conninfo).keys(), _own_slots(server)
-        if not catch_up.within(
-            seconds, lambda: expected == {one.database for one in own.confirming(end) if one.sender}
-        ):
+        if not within(seconds, lambda: expected == {one.database for one in own.confirming(end) if one.sender}):
             raise InstanceError(f"timed out after {seconds:.0f} s")
 
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import contextlib
 import re
 import secrets
-import time
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 import psycopg
 from psycopg import sql
 
+from pgarchive.waiting import within
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.migration import ROLE_PREFIX, Login, MigrationSettings
 
@@ -86,10 +86,8 @@ def _split_names(listed: str) -> list[str]:
 
 def end_sessions(connection: Connection, user: str, timeout: float = 20.0) -> None:
     """Terminate the role's sessions, and wait until they have rolled back."""
-    deadline = time.monotonic() + timeout
     terminate = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s"
-    while connection.execute(terminate, [user]).fetchall() and time.monotonic() < deadline:
-        time.sleep(0.02)
+    within(timeout, lambda: not connection.execute(terminate, [user]).fetchall(), pause=0.02)
 
 
 def drop_invalid_indexes(connection: Connection, user: str, timeout: float, kept: Collection[int]) -> Iterator[str]:

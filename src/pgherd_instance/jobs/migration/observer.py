@@ -17,6 +17,7 @@ from typing import NamedTuple
 import psycopg
 from psycopg import sql
 
+from pgarchive.waiting import attempts
 from pgdiagnosis.migration.measurements import UNTRIGGERED, Measurements, Record, Relation, Span
 from pgdiagnosis.migration.opaque import Definition, opaque_uses
 from pgherd_instance.jobs.migration.login import Connection
@@ -182,12 +183,12 @@ class Observer:
         now = self._samples.execute("SELECT extract(epoch FROM clock_timestamp())::float8").fetchall()[0][0]
         self._samples.execute("SET log_min_messages = warning")
         self._samples.execute(sql.SQL("DO {}").format(f"BEGIN RAISE LOG '{last}'; END"))
-        deadline = time.monotonic() + LOGGED_WITHIN
-        while not (logged := next((row.time for row in self._rows() if row.message == last), "")):
-            if time.monotonic() > deadline:
-                raise InstanceError("the statements did not appear in the clone's log")
-            time.sleep(0.1)
+        for _ in attempts(LOGGED_WITHIN, pause=0.1):
+            if logged := next((row.time for row in self._rows() if row.message == last), ""):
+                break
             self._measure_size()
+        else:
+            raise InstanceError("the statements did not appear in the clone's log")
         offset = round((_as_utc(logged) - now) / TIME_ZONE_STEP) * TIME_ZONE_STEP
         for row in self._rows():
             if row.user == self._user and row.severity in ("LOG", "ERROR", "FATAL"):

@@ -27,6 +27,7 @@ from typing import IO, Any
 
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
+from pgarchive.waiting import within
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.system.patching import Original
 
@@ -145,11 +146,7 @@ def _has_ended(pid: int) -> bool:
         waiting.register(process, select.POLLIN)
         if not waiting.poll(INTERVAL * 1000):
             return False
-    while postmaster.state(pid):
-        if time.monotonic() >= deadline:
-            return False
-        time.sleep(0.02)
-    return True
+    return within(deadline - time.monotonic(), lambda: not postmaster.state(pid), pause=0.02)
 
 
 def start_watcher(initialize: Original, ha: Any, *arguments: Any) -> None:

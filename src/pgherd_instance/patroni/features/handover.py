@@ -16,11 +16,11 @@ refuses all logins from then on.
 from __future__ import annotations
 
 import functools
-import time
 from typing import Any
 
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
+from pgarchive.waiting import within
 from pgherd_instance.system.patching import Original, replace, wrap
 
 POLL_INTERVAL = 0.05
@@ -68,9 +68,5 @@ def _stop_quickly(stop: Original, server: Any, *arguments: Any, **options: Any) 
 
 def _unless_it_exits(server: Any, on_shutdown: Original, *positions: int) -> None:
     """Call Patroni's ``on_shutdown`` only if the postmaster outlives its checkpoint by :data:`EXIT_WAIT`."""
-    deadline = time.monotonic() + EXIT_WAIT
-    while server.is_running():
-        if time.monotonic() > deadline:
-            on_shutdown(*positions)
-            return
-        time.sleep(POLL_INTERVAL / 5)
+    if not within(EXIT_WAIT, lambda: not server.is_running(), POLL_INTERVAL / 5):
+        on_shutdown(*positions)

@@ -21,6 +21,7 @@ from patroni.exceptions import PostgresException
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 from patroni.psycopg import Error as QueryError
 
+from pgarchive.waiting import attempts
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.system.patching import Original, wrap
 
@@ -83,11 +84,10 @@ def install() -> None:
 
 
 def _notice_start(wait: Original, server: Any, process: Any, timeout: float) -> Any:
-    deadline = time.monotonic() + min(timeout, QUICK_START)
-    while time.monotonic() < deadline and process.is_running() and not server.cancellable.is_cancelled:
-        if postmaster.is_ready(Path(server.data_dir), process.pid):
+    for _ in attempts(min(timeout, QUICK_START), POLL_INTERVAL):
+        is_starting = process.is_running() and not server.cancellable.is_cancelled
+        if not is_starting or postmaster.is_ready(Path(server.data_dir), process.pid):
             break
-        time.sleep(POLL_INTERVAL)
     return wait(server, process, timeout)
 
 

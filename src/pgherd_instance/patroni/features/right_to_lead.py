@@ -26,6 +26,7 @@ from patroni.exceptions import PostgresConnectionException
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 from patroni.psycopg import Error as QueryError
 
+from pgarchive.waiting import attempts
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 from pgherd_instance.dcs.vacancy import vacancy_of
 from pgherd_instance.postgres import unproven_data
@@ -198,12 +199,11 @@ class Candidacy:
         if grant is None:
             handler.write_response(HTTPStatus.BAD_REQUEST, "the request needs a vacancy and a position")
             return
-        self._grant, deadline = grant, time.monotonic() + ANSWER_WITHIN
-        while not ha.is_leader() and self._grant is grant and time.monotonic() < deadline:
-            if vacancy_of(ha.cluster) not in ("", grant.vacancy):
+        self._grant = grant
+        for _ in attempts(ANSWER_WITHIN, pause=0.2):
+            if ha.is_leader() or self._grant is not grant or vacancy_of(ha.cluster) not in ("", grant.vacancy):
                 break
             ha.wakeup()
-            time.sleep(0.2)
         if ha.is_leader():
             handler.write_response(HTTPStatus.OK, "this member has the leader lock")
         else:

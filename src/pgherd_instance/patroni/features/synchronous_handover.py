@@ -12,7 +12,6 @@ from __future__ import annotations
 import contextlib
 import logging
 import threading
-import time
 from collections.abc import Callable, Iterator
 from http import HTTPStatus
 from typing import Any
@@ -21,6 +20,7 @@ from patroni import global_config
 from patroni.api import check_access
 from patroni.exceptions import DCSError
 
+from pgarchive.waiting import attempts
 from pgherd_instance.system.patching import Original, add, wrap
 
 logger = logging.getLogger(__name__)
@@ -84,17 +84,16 @@ def _not_synchronous(ha: Any) -> Iterator[None]:
 
 def _await_successor(ha: Any) -> bool:
     """Wait for the successor, and return True if the primary has released this member by the end of the wait."""
-    deadline = time.monotonic() + _patience(ha)
     with contextlib.suppress(DCSError):
-        while not (cluster := ha.dcs.get_cluster()).is_unlocked():
+        for _ in attempts(_patience(ha), POLL_INTERVAL):
+            if (cluster := ha.dcs.get_cluster()).is_unlocked():
+                return False
             is_released = not cluster.sync.matches(ha.state_handler.name)
             needed = min(global_config.synchronous_node_count, len(_successors(ha, cluster)))
             if is_released and len(cluster.sync.voters) >= needed:
                 return True
-            if time.monotonic() > deadline:
-                logger.warning("no other replica has become synchronous within %.0f s", _patience(ha))
-                return is_released
-            time.sleep(POLL_INTERVAL)
+        logger.warning("no other replica has become synchronous within %.0f s", _patience(ha))
+        return is_released
     return False
 
 

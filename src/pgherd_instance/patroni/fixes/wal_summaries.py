@@ -29,6 +29,7 @@ from typing import Any
 
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
+from pgarchive.waiting import attempts
 from pgherd_instance.system.patching import Original, wrap
 
 logger = logging.getLogger(__name__)
@@ -165,10 +166,8 @@ def install() -> None:
 
 def _end_wait_first(wait_promote: Original, server: Any, wait_seconds: int) -> Any:
     """Watch the whole promotion, because the wait for summaries begins only after all WAL is replayed."""
-    deadline = time.monotonic() + wait_seconds
-    while time.monotonic() < deadline:
+    for _ in attempts(wait_seconds, POLL):
         if server.controldata().get("Database cluster state") == "in production" or SUMMARIES.end_wait(server):
             return wait_promote(server, wait_seconds)
-        time.sleep(POLL)
     # Unlike None, this starts Patroni's next cycle at once. After it, the watch continues.
     return False

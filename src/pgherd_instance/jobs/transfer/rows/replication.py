@@ -17,12 +17,13 @@ import psycopg
 from psycopg import errors, sql
 from psycopg.conninfo import make_conninfo
 
+from pgarchive.waiting import within
 from pgherd_instance.jobs.transfer.rows import subscription_limit
 from pgherd_instance.jobs.transfer.schema import triggers
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Server, Transfer
 from pgherd_instance.jobs.transfer.servers.tables import Table
-from pgherd_instance.replication import catch_up, event_triggers, limits, publishable, subscriptions
+from pgherd_instance.replication import event_triggers, limits, publishable, subscriptions
 from pgherd_instance.replication.slots import Slots, create_slot
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import FixableError
@@ -323,7 +324,7 @@ def catches_up(link: Link, seconds: float) -> bool:
         if has_arrived():
             return True
         _send_later_position(link.source)
-        return catch_up.within(seconds, has_arrived)
+        return within(seconds, has_arrived)
 
 
 def _send_later_position(source: Database) -> None:

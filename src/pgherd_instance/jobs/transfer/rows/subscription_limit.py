@@ -13,8 +13,9 @@ import re
 import threading
 from typing import NamedTuple
 
+from pgarchive.waiting import within
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
-from pgherd_instance.replication import catch_up, subscriptions
+from pgherd_instance.replication import subscriptions
 from pgherd_instance.replication.slots import Slots
 
 MAX_ENABLED = 3
@@ -68,12 +69,12 @@ def take(link: Link, name: str) -> bool:
         for one in enabled[:surplus]:
             with Database(link.target.server, one.database).with_new_session() as database:
                 subscriptions.disable_one(database.session, one.name)
-        catch_up.within(ENDS_WITHIN, lambda: len(active(link.target).keys() - {name}) < MAX_ENABLED)
+        within(ENDS_WITHIN, lambda: len(active(link.target).keys() - {name}) < MAX_ENABLED)
     if own.is_enabled:
         return False
     subscriptions.enable(link.target.session, name)
     seconds = STARTS_WITHIN + link.target.value(RETRY_INTERVAL)
-    catch_up.within(seconds, lambda: any(one.is_running for one in active(link.target).values() if one.name == name))
+    within(seconds, lambda: any(one.is_running for one in active(link.target).values() if one.name == name))
     return True
 
 

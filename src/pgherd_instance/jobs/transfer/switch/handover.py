@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 
 import psycopg
 
+from pgarchive.waiting import within
 from pgherd_instance.jobs.transfer.decision import Decision
 from pgherd_instance.jobs.transfer.follow.follower import Follower
 from pgherd_instance.jobs.transfer.properties import logins
@@ -26,7 +27,7 @@ from pgherd_instance.jobs.transfer.servers.failures import Failure
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
 from pgherd_instance.jobs.transfer.servers.state import REHEARSAL_OUTDATED
 from pgherd_instance.jobs.transfer.switch import stray_writes, way_back
-from pgherd_instance.replication import catch_up, limits
+from pgherd_instance.replication import limits
 from pgherd_instance.system.errors import InstanceError
 
 CATCHES_UP_WITHIN = 30.0
@@ -226,7 +227,7 @@ def _await_replicas(side: Database) -> None:
     """Give this cluster's replicas time to receive a fence or a decision, so that a failover does not undo it."""
     if side.server.is_local:
         position = side.value("SELECT pg_current_wal_lsn()::text")
-        catch_up.within(REPLICAS_WITHIN, lambda: not side.value(BEHIND, position))
+        within(REPLICAS_WITHIN, lambda: not side.value(BEHIND, position))
 
 
 def _copy_the_rest(
