@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from pgherd.api import default_configuration
-from pgherd.client.manifests.findings import findings
 from pgherd.client.manifests.line_numbers import Document
+from pgherd.client.manifests.validation import validate_object
 from tests.pgherd.api.manifests import minimal
 
 FIRST, COPY = {"destination": "s3://first"}, {"destination": "s3://offsite"}
@@ -17,8 +17,8 @@ SPILO = "mirror/spilo-18:4.1-p2"
 
 def messages(**spec: Any) -> list[str]:
     manifest = minimal()
-    result = findings(Document({**manifest, "spec": {**manifest["spec"], **spec}}, {}), default_configuration())
-    found = map(str, (*result.faults, *result.skipped, *result.remarks))
+    result = validate_object(Document({**manifest, "spec": {**manifest["spec"], **spec}}, {}), default_configuration())
+    found = map(str, (*result.faults, *result.skipped, *result.warnings))
     return [message for message in found if message.startswith("spec.backup")]
 
 

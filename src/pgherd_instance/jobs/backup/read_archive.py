@@ -150,7 +150,8 @@ def _suffixes(environment: Environment, which: str) -> Iterator[str]:
         yield ""
         return
     above_all = {**variables, name: above}
-    if not wal_environment.has_directory(above_all):
+    # A folder that stands for a bucket lacks ``spilo`` until a cluster archives there.
+    if not all(wal_environment.has_directory({name: path}) for path in (above, above.rpartition("/")[0])):
         return
     for directory in open_store(above_all).listing("").directories:
         suffix = "" if directory.strip("/") == "wal" else f"/{directory.strip('/')}"

@@ -245,7 +245,8 @@ def _refusal(offers: Sequence[_Offer]) -> Undecided:
     refusals = [(offer, offer.end) for offer in offers if isinstance(offer.end, Impossible)]
     offer, refusal = max(refusals, key=lambda one: (one[1].nearest and one[1].nearest.time) or never)
     fix = predecessor.way_out(offer.source, refusal)
-    return Undecided(f"the end of the archive {offer.source} cannot be restored: {replace(refusal, fix='')}. {fix}")
+    root, reason = offer.reading.namesakes.root(offer.source.uid), replace(refusal, fix="")
+    return Undecided(f"the end of the archive {offer.source} cannot be restored from {root}: {reason}. {fix}")
 
 
 def _outdated(usable: _Offer, found: Found, refusal: Impossible) -> Undecided:

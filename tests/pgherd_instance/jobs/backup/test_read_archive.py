@@ -48,8 +48,10 @@ def test_the_archive_with_the_newest_data_wins_over_the_one_with_the_newest_back
     assert not any(window.covers(time_of(24)) for window in current.windows)
 
 
-@pytest.mark.usefixtures("bucket")
-def test_an_unknown_cluster_name(capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize("is_used", [True, False], ids=["used bucket", "unused bucket"])
+def test_an_unknown_cluster_name(bucket: Path, capsys: pytest.CaptureFixture[str], *, is_used: bool) -> None:
+    if not is_used:
+        bucket.rmdir()
     assert read_archive.main(["--deleted"]) == 0
     assert json.loads(capsys.readouterr().out) == []
 

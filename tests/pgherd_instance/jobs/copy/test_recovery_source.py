@@ -159,7 +159,10 @@ def test_if_neither_end_can_be_restored_the_later_time_is_offered(sites: Sites) 
 def test_a_copy_without_a_backup_is_not_empty(sites: Sites) -> None:
     sites.copy.begin(12)
     assert sites.sources().has_predecessor()
-    assert "cannot be restored: the archive has no backup" in sites.waits()
+    place = next(value for name, value in sites.copy.variables.items() if name.endswith("_PREFIX"))
+    waits = sites.waits()
+    assert f"cannot be restored from {place.partition('/spilo/')[0]}/spilo/" in waits
+    assert ": the archive has no backup" in waits
 
 
 def test_an_unreachable_copy_delays_the_first_store_for_a_minute(sites: Sites) -> None:
