@@ -230,7 +230,8 @@ def recreate_from_archive(team: Team) -> None:
         team.machine.api.call("DELETE", f"{team.cluster.core}/persistentvolumeclaims/{claim}")
     eventually(lambda: not team.cluster.children("persistentvolumeclaims"), "the volumes are deleted")
     with team.replacing_data(content):
-        team.create(team.cluster, {**spec, "clone": yaml.safe_load(said.partition("spec.clone:")[2])})
+        recipe = said.partition("spec.clone:")[2].splitlines()[0]
+        team.create(team.cluster, {**spec, "clone": yaml.safe_load(recipe)})
     team.previous = None
 
 
