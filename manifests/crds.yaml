@@ -3339,7 +3339,7 @@ spec:
                   pattern: ^\ *((Mon|Tue|Wed|Thu|Fri|Sat|Sun):(2[0-3]|[01]?\d):([0-5]?\d)|(2[0-3]|[01]?\d):([0-5]?\d))-((2[0-3]|[01]?\d):([0-5]?\d)|(2[0-3]|[01]?\d):([0-5]?\d))\
                     *$
                 description: 'Default maintenance windows, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`. `maintenance_window_operations`
-                  lists the operations that wait for them. Invalid entries are skipped with a notice.'
+                  lists the operations that wait for them. Invalid entries are skipped with a warning.'
               maintenance_window_operations:
                 type: array
                 items:
@@ -3791,7 +3791,7 @@ spec:
                       type: string
                     description: Regular expressions (matching anywhere); annotations of the resource whose keys match are
                       copied to StatefulSet, pooler Deployments and streams. An expression that cannot be read is ignored
-                      with a notice.
+                      with a warning.
                   ignored_annotations:
                     type: array
                     items:

@@ -25,6 +25,7 @@ REPLACEMENTS = {
     "foretell|foretells|foretold": "forecast",
     "living": "running",
     "sick": "unhealthy",
+    "objection|objections": "obstacle",
     "he|him|his": "they, them, their",
 }
 """Alternatives of a regular expression → the words to use instead."""

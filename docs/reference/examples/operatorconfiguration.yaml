@@ -57,7 +57,7 @@ configuration:
   enable_maintenance_windows: true
   # Default maintenance windows, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`.
   # `maintenance_window_operations` lists the operations that wait for them. Invalid entries are
-  # skipped with a notice.
+  # skipped with a warning.
   maintenance_windows: ["Sat:02:00-04:00"]
   # Operations that wait for a maintenance window, if the cluster has one: `upgrade` (major version),
   # `node_departure` (switchover away from a draining node), `rolling_update` (recreating pods),
@@ -260,7 +260,7 @@ configuration:
     inherited_annotations: ["example"]
     # Regular expressions (matching anywhere); annotations of the resource whose keys match are copied
     # to StatefulSet, pooler Deployments and streams. An expression that cannot be read is ignored
-    # with a notice.
+    # with a warning.
     downscaler_annotations: ["example"]
     # Annotation keys skipped when actual and desired objects are compared.
     ignored_annotations: ["example"]

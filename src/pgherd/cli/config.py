@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from typing import Any
 
-from pgherd.api.configuration.compat import displayed, notices, to_configmap, to_crd
+from pgherd.api.configuration.compat import displayed, option_warnings, to_configmap, to_crd
 from pgherd.api.configuration.operator_configuration import Origin
 from pgherd.api.configuration.options import all_options
 from pgherd.cli import output
@@ -31,7 +31,7 @@ def show(settings: Settings, form: Format, *, only_decided: bool) -> None:
     config = settings.config
     origins = {path: config.origins.get(path, Origin.BUILT_IN) for path in all_options()}
     paths = [path for path, origin in origins.items() if not only_decided or origin in DECIDED]
-    warnings = [*map(str, notices(config, settings.content)), *settings.warnings]
+    warnings = [*map(str, option_warnings(config, settings.content)), *settings.warnings]
     if form.for_programs:
         options = {path: {"value": displayed(config, path), "origin": origins[path].value} for path in paths}
         output.data({"source": settings.source, "options": options, "remarks": warnings}, form)

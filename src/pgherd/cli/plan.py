@@ -25,7 +25,7 @@ from pgherd.kube.resources import resource_of
 from pgherd.plan.databases.access_steps import RevokePrivileges
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wait, describe_impact, leaves
-from pgherd.plan.tenants.notices import DESTROYS_TENANT
+from pgherd.plan.tenants.warnings import DESTROYS_TENANT
 
 
 @dataclass(frozen=True)
@@ -125,7 +125,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
     steps = ahead.changes or tuple(ForecastStep(1, "", step) for step in plan.effects)
     first_alike = {index + 1: group[0] + 1 for group in similar_steps(steps) for index in group}
     advice, context = result.planned.advice, result.planned.context
-    dropped_tenants = sum(notice.reason == DESTROYS_TENANT for notice in advice)
+    dropped_tenants = sum(warning.reason == DESTROYS_TENANT for warning in advice)
     return {
         "cluster": str(plan.cluster),
         "configuration": result.configuration,
@@ -149,7 +149,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
         ],
         **_totals(replace(ahead, steps=steps), dropped_tenants),
         "hasTenants": context is not None and context.postgresql.spec.tenants is not None,
-        "dangerous": [notice.fault.path for notice in advice if notice.reason == "ParameterDangerous"],
+        "dangerous": [warning.fault.path for warning in advice if warning.reason == "ParameterDangerous"],
         "notes": [*result.notes, *ahead.notes],
         "atOnce": _totals(result.at_once) if result.at_once is not None else None,
         "heldBack": [
@@ -159,7 +159,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
         "waitsFor": list(dict.fromkeys(step.reason for step in plan.steps if isinstance(step, Wait))),
         "refused": isinstance(result.planned.observed.manifest, ManifestError),
         "faults": _faults(result, plan),
-        "notices": [notice.message for notice in advice],
+        "notices": [warning.message for warning in advice],
         "heldParameters": {fault.path: str(fault) for fault in (context.verdicts.refused_settings if context else ())},
         "notTried": result.untried,
         "notHandled": [],  # every field is handled; users' scripts may read the key
@@ -306,7 +306,7 @@ def print_plan(facts: dict[str, Any], options: PlanOptions) -> None:
     if facts["notices"]:
         output.say()
         output.say("Warnings about the manifest:", style="bold")
-        for notice in facts["notices"]:
-            output.say(f"  {notice}", style="yellow")
+        for warning in facts["notices"]:
+            output.say(f"  {warning}", style="yellow")
     for sentence in facts["notSeen"]:
         output.not_seen(sentence)

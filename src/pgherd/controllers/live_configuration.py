@@ -19,7 +19,7 @@ from typing import Any, NoReturn
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.configuration.checks import unusable_options
-from pgherd.api.configuration.compat import notices
+from pgherd.api.configuration.compat import option_warnings
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.controllers.configuration import ConfigurationSource, content_of, read_configuration
@@ -149,7 +149,7 @@ class LiveConfiguration:
         changed = differing(self.current, config)
         self.current = config
         self.since = datetime.now(UTC)
-        warnings = [str(warning) for warning in notices(config, content)]
+        warnings = [str(warning) for warning in option_warnings(config, content)]
         warnings += [f"{path}: takes effect at the next start of the operator; restart it" for path in later]
         self.verdict = ConfigurationVerdict(True, Reason.WARNINGS if warnings else Reason.VALID, "; ".join(warnings))
         for warning in warnings:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
 from pgjobs.keys import CLOSED_GATE, MISORDERED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS, UNCHECKED_INDEXES
@@ -28,13 +28,13 @@ def misordered_indexes(observed: Observed) -> Fault | None:
     return failed_work(observed, MISORDERED_INDEXES, "indexes are out of order, so queries miss rows", REPAIR)
 
 
-def upkeep_notices(observed: Observed) -> Iterator[Notice]:
+def upkeep_warnings(observed: Observed) -> Iterator[FieldWarning]:
     if fault := failed_work(observed, UNCHECKED_INDEXES, "indexes may be out of order", REPAIR):
-        yield Notice("IndexesUnchecked", fault)
+        yield FieldWarning("IndexesUnchecked", fault)
     if fault := failed_work(observed, MISSING_STATISTICS, "statistics are incomplete", "/scripts/analyze.sh"):
-        yield Notice("StatisticsIncomplete", fault)
+        yield FieldWarning("StatisticsIncomplete", fault)
     if fault := failed_work(observed, OUTDATED_EXTENSIONS, "extensions were not updated after the upgrade", UPDATE):
-        yield Notice("ExtensionsOutdated", fault)
+        yield FieldWarning("ExtensionsOutdated", fault)
 
 
 def failed_work(

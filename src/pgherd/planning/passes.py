@@ -15,7 +15,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.checks import check_postgresql, name_faults
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.advice.advice import advice
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.names import ServiceRole, pooler_name
@@ -41,31 +41,31 @@ from pgherd.observe.replication import observe_replication
 from pgherd.observe.source import observe_pair
 from pgherd.patroni.login import api_password
 from pgherd.plan import credentials
-from pgherd.plan.children.service_account import account_role_notices
+from pgherd.plan.children.service_account import account_role_warnings
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.context import requested_context
-from pgherd.plan.databases.creation_notices import creation_notices
-from pgherd.plan.databases.helper_notices import helper_notices
+from pgherd.plan.databases.creation_warnings import creation_warnings
+from pgherd.plan.databases.helper_warnings import helper_warnings
 from pgherd.plan.deletion.kept_objects import plan_kept_objects
 from pgherd.plan.deletion.tear_down import FINALIZER, plan_deletion
 from pgherd.plan.effective.checks import effective_context
 from pgherd.plan.effective.extensions import removed_extensions
 from pgherd.plan.effective.parameters import with_removed_limits
-from pgherd.plan.image_notices import ignored_settings, image_notices
+from pgherd.plan.image_warnings import ignored_settings, image_warnings
 from pgherd.plan.leadership.pair import is_demoted, must_ask, source_address
-from pgherd.plan.load_balancer_notices import load_balancer_notices
+from pgherd.plan.load_balancer_warnings import load_balancer_warnings
 from pgherd.plan.members.template_check import asks_for_needs
 from pgherd.plan.permissions import without_rights
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.pooler_notices import pooler_notices
+from pgherd.plan.pooler_warnings import pooler_warnings
 from pgherd.plan.previous_secrets import previous_secrets
 from pgherd.plan.secret_logins import without_foreign_logins
 from pgherd.plan.status.derive import StatusFacts
-from pgherd.plan.status.recovery_reports import namesake_notices
+from pgherd.plan.status.recovery_reports import namesake_warnings
 from pgherd.plan.steps import Wait
-from pgherd.plan.tenants.notices import tenant_notices
-from pgherd.plan.volumes.class_notices import storage_class_notices
+from pgherd.plan.tenants.warnings import tenant_warnings
+from pgherd.plan.volumes.class_warnings import storage_class_warnings
 from pgherd.postgres.connection import Address
 from pgherd.postgres.passwords import draw_password
 
@@ -92,26 +92,28 @@ class PlannedPass:
         return replica_count(self.context) if self.context else None
 
     @cached_property
-    def advice(self) -> Sequence[Notice]:
+    def advice(self) -> Sequence[FieldWarning]:
         """Warnings about the manifest and the objects that the configuration refers to."""
         if self.context is None:
             return ()
-        complaints = [Notice("InfrastructureRole", fault) for fault in self.observed.named.complaints]
-        complaints += [Notice("TeamsApi", Fault("Teams API", trouble)) for trouble in self.observed.teams.troubles]
+        complaints = [FieldWarning("InfrastructureRole", fault) for fault in self.observed.named.complaints]
+        complaints += [
+            FieldWarning("TeamsApi", Fault("Teams API", trouble)) for trouble in self.observed.teams.troubles
+        ]
         if missing := self.context.verdicts.against_new_pods:
-            complaints.append(Notice("ObjectMissing", missing))
+            complaints.append(FieldWarning("ObjectMissing", missing))
         if isinstance(self.observed.named.certificate, Fault):
-            complaints.append(Notice("CertificateNotVerified", self.observed.named.certificate))
-        complaints += image_notices(self.observed, self.context)
-        complaints += namesake_notices(self.observed)
-        complaints += account_role_notices(self.observed, self.context)
-        complaints += load_balancer_notices(self.observed)
-        complaints += storage_class_notices(self.observed)
-        complaints += helper_notices(self.observed, self.context)
-        complaints += tenant_notices(self.observed, self.context)
-        complaints += creation_notices(self.observed, self.context)
+            complaints.append(FieldWarning("CertificateNotVerified", self.observed.named.certificate))
+        complaints += image_warnings(self.observed, self.context)
+        complaints += namesake_warnings(self.observed)
+        complaints += account_role_warnings(self.observed, self.context)
+        complaints += load_balancer_warnings(self.observed)
+        complaints += storage_class_warnings(self.observed)
+        complaints += helper_warnings(self.observed, self.context)
+        complaints += tenant_warnings(self.observed, self.context)
+        complaints += creation_warnings(self.observed, self.context)
         complaints += ignored_settings(self.observed, self.context)
-        complaints += pooler_notices(self.observed, self.context)
+        complaints += pooler_warnings(self.observed, self.context)
         return (*advice(self.context), *complaints)
 
     @property

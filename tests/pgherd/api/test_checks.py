@@ -1,4 +1,4 @@
-"""Checks of names, roles and containers: errors that stop a cluster, and notices that do not."""
+"""Checks of names, roles and containers: errors that stop a cluster, and warnings that do not."""
 
 from __future__ import annotations
 

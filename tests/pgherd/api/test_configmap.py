@@ -7,7 +7,7 @@ from datetime import timedelta
 import pytest
 
 from pgherd.api import default_configuration, parse_configmap
-from pgherd.api.configuration.compat import notices
+from pgherd.api.configuration.compat import option_warnings
 from pgherd.api.configuration.configmap import decode_bool, decode_int, decode_list, decode_map
 from pgherd.api.duration import format_duration, parse_duration
 from pgherd.errors import ManifestError
@@ -148,7 +148,7 @@ def test_typed_values() -> None:
 
 
 def test_spaces_count_in_maps_and_not_in_the_definition_of_a_role() -> None:
-    """The Zalando operator retains the claims here, because `` delete`` is not ``delete``. A notice reports this."""
+    """The Zalando operator retains the claims here, because `` delete`` is not ``delete``. A warning reports this."""
     data = {
         "infrastructure_roles_secrets": "secretname: roles, userkey: user,\n passwordkey : password",
         "persistent_volume_claim_retention_policy": "when_deleted: delete,when_scaled:retain",
@@ -160,7 +160,7 @@ def test_spaces_count_in_maps_and_not_in_the_definition_of_a_role() -> None:
         "when_deleted": " delete",
         "when_scaled": "retain",
     }
-    assert [str(notice) for notice in notices(config, data)] == [
+    assert [str(warning) for warning in option_warnings(config, data)] == [
         "kubernetes.persistent_volume_claim_retention_policy: has a significant space at the colon of when_deleted; "
         "write when_deleted:delete"
     ]

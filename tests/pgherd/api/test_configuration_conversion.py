@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pgherd.api import OperatorConfiguration, default_configuration, parse_configmap, parse_operator_configuration
-from pgherd.api.configuration.compat import displayed, notices, plain, to_configmap, to_crd
+from pgherd.api.configuration.compat import displayed, option_warnings, plain, to_configmap, to_crd
 from pgherd.api.configuration.options import Option, all_options, value_of
 from tests.support.suite.tiers import is_exhaustive
 
@@ -127,7 +127,7 @@ def test_values_that_the_text_form_cannot_express(config: OperatorConfiguration,
     assert [fault.path for fault in to_configmap(config)[1]] == [path]
 
 
-def test_notices() -> None:
+def test_warnings() -> None:
     given = {
         "enable_load_balancer": "true",
         "ready_wait_interval": "3s",
@@ -136,7 +136,7 @@ def test_notices() -> None:
         "maintenance_windows": "01:00-02:00,Fri:23:00-01:00",
         "infrastructure_roles_secrets": "secretname:a,userkey:b",
     }
-    found = {fault.path: fault.problem for fault in notices(parse_configmap(given), given)}
+    found = {fault.path: fault.problem for fault in option_warnings(parse_configmap(given), given)}
     assert found == {
         "enable_load_balancer": "has no effect",
         "timeouts.ready_wait_interval": "has no effect",

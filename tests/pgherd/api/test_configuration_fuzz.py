@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pgherd.api import parse_configmap, parse_operator_configuration, parse_postgres_team
-from pgherd.api.configuration.compat import notices, to_configmap, to_crd
+from pgherd.api.configuration.compat import option_warnings, to_configmap, to_crd
 from pgherd.api.configuration.options import all_options
 from pgherd.errors import Fault, ManifestError
 from tests.pgherd.api.mutations import JSON, WRONG
@@ -78,7 +78,7 @@ def test_any_text(data: dict[str, str]) -> None:
     assert named <= {*data, "min_instances", "connection_pooler_user"}
     if not found:
         config = parse_configmap(data)
-        notices(config, data)
+        option_warnings(config, data)
         to_crd(config)
         to_configmap(config)
 

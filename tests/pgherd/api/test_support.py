@@ -16,7 +16,7 @@ from pydantic import BaseModel
 
 from pgherd import api
 from pgherd.api import parse_configmap, parse_operator_configuration
-from pgherd.api.configuration.compat import notices
+from pgherd.api.configuration.compat import option_warnings
 from pgherd.api.configuration.options import all_options
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.reference.docs import compatibility_page
@@ -118,7 +118,7 @@ def test_options_without_effect_are_reported_when_set() -> None:
         "timeouts": {"pod_deletion_wait_timeout": "3m"},
     }
     config = parse_operator_configuration({"configuration": given})
-    told = {fault.path: fault.problem for fault in notices(config)}
+    told = {fault.path: fault.problem for fault in option_warnings(config)}
     assert set(told) == {"timeouts.pod_deletion_wait_timeout"}
     assert told["timeouts.pod_deletion_wait_timeout"].startswith("has no effect here: ")
 
@@ -134,4 +134,4 @@ def test_options_without_effect_are_reported_when_set() -> None:
 )
 def test_settings_that_request_nothing_are_not_reported(data: dict[str, str]) -> None:
     """A disabled feature is not reported, regardless of its other options."""
-    assert notices(parse_configmap(data)) == []
+    assert option_warnings(parse_configmap(data)) == []

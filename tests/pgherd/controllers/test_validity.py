@@ -96,7 +96,7 @@ async def test_disabled_sidecars_block_only_the_creation_of_a_cluster() -> None:
         ({}, "Valid", ""),
     ],
 )
-async def test_a_working_manifest_can_have_notices(spec: dict[str, Any], reason: str, message: str) -> None:
+async def test_a_working_manifest_can_have_warnings(spec: dict[str, Any], reason: str, message: str) -> None:
     found = await ahead(spec=spec, was={}, without="everything")
     word, validity, told = said(found)
     assert list(found.plan.steps)

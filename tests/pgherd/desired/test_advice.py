@@ -149,7 +149,7 @@ def test_a_password_with_a_line_end_is_named_without_the_password() -> None:
         credentials={**ctx.credentials, "zalando": typed},
         infrastructure_roles={"robot": InfrastructureRole(password=Secret("secret\r\n"))},
     )
-    messages = [notice.message for notice in advice(ctx) if notice.reason == "PasswordLineEnd"]
+    messages = [warning.message for warning in advice(ctx) if warning.reason == "PasswordLineEnd"]
     assert [message.partition(":")[0] for message in messages] == [
         "Secret/zalando.acid-minimal-cluster.credentials.postgresql.acid.zalan.do data.password",
         "infrastructure role robot",

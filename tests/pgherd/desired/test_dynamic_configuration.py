@@ -87,7 +87,7 @@ def test_quorum_is_synchronous_with_every_patroni(version: str, before: Any, aft
     ctx = replace(context(manifest(patroni={"synchronous_mode": "quorum"}), {}), patroni_version=version)
     live = {**FRESH, "synchronous_mode": before}
     assert applied(live, configuration_patch(ctx, live))["synchronous_mode"] == after
-    sentences = [notice.message for notice in advice(ctx) if notice.reason == "SynchronousMode"]
+    sentences = [warning.message for warning in advice(ctx) if warning.reason == "SynchronousMode"]
     assert bool(sentences) == version.startswith("3.")
     assert bootstrap_dcs(ctx)["synchronous_mode"] is True
 

@@ -73,7 +73,7 @@ def test_a_missing_credential_is_an_error_of_the_caller() -> None:
 
 
 def reasons(spec: dict[str, Any], options: dict[str, Any] | None = None) -> list[str]:
-    return [notice.reason for notice in advice(context(manifest(**spec), options))]
+    return [warning.reason for warning in advice(context(manifest(**spec), options))]
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ def test_faults_are_reported(spec: dict[str, Any], options: dict[str, Any], reas
     assert reasons(spec, options) == [reason]
 
 
-def test_a_valid_manifest_has_no_notices() -> None:
+def test_a_valid_manifest_has_no_warnings() -> None:
     assert reasons({"users": {"a": []}, "connectionPooler": {"user": "x"}}) == []
 
 

@@ -21,5 +21,5 @@ from tests.pgherd.desired.contexts import context, manifest
 )
 def test_the_warning_names_the_minimum(limits: dict[str, str], buffers: str | None, fix: str | None) -> None:
     server = {"version": "18", "parameters": {"shared_buffers": buffers} if buffers else {}}
-    notices = advice(context(manifest(resources={"limits": limits}, postgresql=server), {"default_memory_limit": ""}))
-    assert [one.fault.fix for one in notices if one.reason == "MemoryLimitTooSmall"] == ([fix] if fix else [])
+    warnings = advice(context(manifest(resources={"limits": limits}, postgresql=server), {"default_memory_limit": ""}))
+    assert [one.fault.fix for one in warnings if one.reason == "MemoryLimitTooSmall"] == ([fix] if fix else [])

@@ -60,7 +60,7 @@ def pods(ctx: Context) -> Iterator[tuple[str, Manifest]]:
 
 
 def reasons(ctx: Context) -> list[str]:
-    return [notice.reason for notice in advice(ctx)]
+    return [warning.reason for warning in advice(ctx)]
 
 
 def test_without_the_option_no_pod_passes() -> None:
@@ -112,7 +112,7 @@ def test_root_is_an_error(ctx: Context, path: str) -> None:
 
 def test_overridden_options_are_reported_unless_they_are_defaults() -> None:
     ctx = restricted({**ON, "spilo_privileged": True, "additional_pod_capabilities": ["SYS_NICE"]})
-    told = [notice.message for notice in advice(ctx) if notice.reason == "PodSecurityWins"]
+    told = [warning.message for warning in advice(ctx) if warning.reason == "PodSecurityWins"]
     assert [message.split(":")[0] for message in told] == [
         "configuration.kubernetes.spilo_privileged",
         "configuration.kubernetes.additional_pod_capabilities",
@@ -128,7 +128,7 @@ def test_settings_of_a_manifest_are_kept_and_reported(name: str) -> None:
     [built] = pod_template(ctx)["spec"]["initContainers"]
     for key, value in fields.get("securityContext", {}).items():
         assert built["securityContext"][key] == value
-    told = [notice.message for notice in advice(ctx) if notice.reason == "PodSecurityViolated"]
+    told = [warning.message for warning in advice(ctx) if warning.reason == "PodSecurityViolated"]
     assert any(f"init container mine: {refused}" in message for message in told)
 
 
@@ -140,7 +140,7 @@ def test_a_root_container_of_the_manifest_still_starts_without_enforcement() -> 
 
 def test_a_refused_volume_is_reported() -> None:
     asked = [{"name": "mine", "mountPath": "/mine", "volumeSource": {"hostPath": {"path": "/data"}}}]
-    told = [notice.message for notice in advice(restricted(additionalVolumes=asked))]
+    told = [warning.message for warning in advice(restricted(additionalVolumes=asked))]
     assert any("volume mine: hostPath" in message for message in told)
 
 

@@ -116,7 +116,7 @@ def refusals(planned: PlannedPass) -> dict[str, str]:
 
 
 def warnings(planned: PlannedPass) -> list[str]:
-    return [notice.message for notice in planned.advice if notice.reason == "NoConsent"]
+    return [warning.message for warning in planned.advice if warning.reason == "NoConsent"]
 
 
 @pytest.mark.parametrize("is_released", [False, True], ids=["recorded", "written by an earlier version"])

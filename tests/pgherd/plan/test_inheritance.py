@@ -111,7 +111,7 @@ def variables(world: World, kind: str = "StatefulSet") -> dict[str, Any]:
 
 
 def warnings(world: World, reason: str) -> list[str]:
-    return [notice.message for notice in advice(world.cluster.context) if notice.reason == reason]
+    return [warning.message for warning in advice(world.cluster.context) if warning.reason == reason]
 
 
 def single(release: str) -> Installation:

@@ -70,8 +70,8 @@ def test_a_new_cluster_with_absurd_scram_iterations_is_refused() -> None:
 def test_a_running_cluster_keeps_its_scram_iterations(before: int, reason: str) -> None:
     around = {"spec": iterations(5_000_000), "was": iterations(before)}
     assert plan([LEADER], **around).effects == ()
-    notices = advice(make_cluster([LEADER], **around).context)
-    assert [notice.reason for notice in notices if "scram_iterations" in notice.message] == [reason]
+    warnings = advice(make_cluster([LEADER], **around).context)
+    assert [warning.reason for warning in warnings if "scram_iterations" in warning.message] == [reason]
 
 
 def test_a_single_member_never_waits_for_any_standby() -> None:

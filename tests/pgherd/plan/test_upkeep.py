@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pgherd.plan.image_notices import image_notices
+from pgherd.plan.image_warnings import image_warnings
 from pgjobs.keys import CLOSED_GATE, MISORDERED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS, UNCHECKED_INDEXES
 from tests.pgherd.plan.statuses import conditions
 from tests.pgherd.plan.worlds import LEADER, REPLICA, STARTING, make_cluster
@@ -34,5 +34,5 @@ def test_it_is_not_ready_meanwhile_also_if_another_member_is_being_replaced() ->
 @pytest.mark.parametrize("annotation", [UNCHECKED_INDEXES, MISSING_STATISTICS, OUTDATED_EXTENSIONS])
 def test_other_failures_are_warnings(annotation: str) -> None:
     cluster = make_cluster([LEADER.but(annotations={annotation: '{"shop": ["it failed"]}'})])
-    (notice,) = image_notices(cluster.observed, cluster.context)
-    assert "database shop: it failed; remove the cause, then run kubectl" in notice.message
+    (warning,) = image_warnings(cluster.observed, cluster.context)
+    assert "database shop: it failed; remove the cause, then run kubectl" in warning.message

@@ -24,7 +24,7 @@ from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.observe.passwords import PasswordChecks
-from pgherd.plan.databases.creation_notices import creation_notices
+from pgherd.plan.databases.creation_warnings import creation_warnings
 from pgherd.plan.databases.databases import database_changes
 from pgherd.plan.databases.roles import available_roles, role_changes
 from pgherd.plan.databases.schemas import schema_changes
@@ -310,8 +310,8 @@ async def test_an_extension_follows_those_that_it_requires(server: Server, clean
     ]
     catalogs = await observe(server, clean, ctx)
     observed = Observed(Key("default", "a"), None, None, creations=catalogs.creations, last_catalogs=catalogs)
-    (notice,) = creation_notices(observed, ctx)
-    assert "hstore has version 1.4" in notice.message
+    (warning,) = creation_warnings(observed, ctx)
+    assert "hstore has version 1.4" in warning.message
 
 
 @pytest.mark.long

@@ -194,7 +194,7 @@ def _significant_spaces(path: str, value: Any) -> list[Fault]:
     ]
 
 
-def notices(config: OperatorConfiguration, content: Mapping[str, Any] | None = None) -> list[Fault]:
+def option_warnings(config: OperatorConfiguration, content: Mapping[str, Any] | None = None) -> list[Fault]:
     """Return warnings about deprecated options, options without effect and invalid maintenance windows.
 
     ``content`` is the ``data`` of a ConfigMap or the ``configuration`` of an object, for the names of removed options.

@@ -6,7 +6,7 @@ unknown word act as the Zalando operator acts (see :data:`UNKNOWN_WORDS`).
 
 A space after a colon belongs to the value of a map, as the Zalando operator reads it: ``when_deleted: delete`` is not
 the word ``delete``, so the claims are retained. Only ``infrastructure_roles_secrets`` is trimmed.
-:func:`pgherd.api.configuration.compat.notices` names such values.
+:func:`pgherd.api.configuration.compat.option_warnings` names such values.
 """
 
 from __future__ import annotations

@@ -83,7 +83,7 @@ class General(OptionSection):
     """If false, all maintenance windows are ignored and maintenance may run at any time."""
     maintenance_windows: list[WindowItem] = option([])
     """Default maintenance windows, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`. `maintenance_window_operations` lists
-    the operations that wait for them. Invalid entries are skipped with a notice.
+    the operations that wait for them. Invalid entries are skipped with a warning.
     """
     maintenance_window_operations: list[WindowOperation] = option(["upgrade", "node_departure"])
     """Operations that wait for a maintenance window, if the cluster has one: `upgrade` (major version),

@@ -132,7 +132,7 @@ class Kubernetes(OptionSection):
     """Annotation keys (exact match) copied from the `postgresql` object to child objects."""
     downscaler_annotations: list[str] = option([])
     """Regular expressions (matching anywhere); annotations of the resource whose keys match are copied to
-    StatefulSet, pooler Deployments and streams. An expression that cannot be read is ignored with a notice.
+    StatefulSet, pooler Deployments and streams. An expression that cannot be read is ignored with a warning.
     """
     ignored_annotations: list[str] = option([])
     """Annotation keys skipped when actual and desired objects are compared."""

@@ -82,7 +82,7 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
     Difference(
         r"spec\.connectionPooler\.user",
         "a reserved name falls back to the option for the role, but not for the Secret in the pods",
-        "falls back everywhere, with a notice",
+        "falls back everywhere, with a warning",
         "a pooler that logs in as the superuser is a security risk",
     ),
     Difference(

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from pgherd.api.configuration.checks import unusable_options
-from pgherd.api.configuration.compat import notices
+from pgherd.api.configuration.compat import option_warnings
 from pgherd.api.configuration.configmap import keys
 from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.etcd import etcd_notes
@@ -128,7 +128,7 @@ def _of_kind(obj: Mapping[str, Any], config: OperatorConfiguration, *, created: 
         content: Mapping[str, Any] = obj.get(prefix[:-1]) or {}
         settings = parse(obj, kind)
         faults = unusable_options(settings)
-        warnings = [_placed(fault, prefix) for fault in notices(settings, content) if fault not in faults]
+        warnings = [_placed(fault, prefix) for fault in option_warnings(settings, content) if fault not in faults]
         warnings += _unknown_options(content) if kind == CONFIG_MAP else []
         notes = etcd_notes(settings)
         placed = (tuple(_placed(fault, prefix) for fault in found) for found in (faults, notes))
@@ -153,9 +153,9 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
             faults += [unusable.fault for unusable in unusable_parameters(context)]
         except ManifestError as error:
             faults = list(error.faults)
-    notices = advice(context)
-    skipped = [notice.fault for notice in notices if notice.skips and notice.fault.path.startswith("spec.")]
-    warnings = [notice.fault for notice in notices if notice.fault not in skipped]
+    advised = advice(context)
+    skipped = [one.fault for one in advised if one.skips and one.fault.path.startswith("spec.")]
+    warnings = [one.fault for one in advised if one.fault not in skipped]
     skipped += _script_faults(context)
     warnings += time_zone_warnings(manifest)
     for fault, is_certain in _database_faults(context):

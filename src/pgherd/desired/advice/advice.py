@@ -1,15 +1,15 @@
-"""All notices about one cluster, in a stable order."""
+"""All warnings about one cluster, in a stable order."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
 from pgherd.desired.advice import backups, databases, inheritance, manifest, parameters, pods, slots
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.errors import ManifestError
 
-_SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
+_SOURCES: tuple[Callable[[Context], Iterator[FieldWarning]], ...] = (
     manifest.version,
     parameters.parameters,
     parameters.access_rules,
@@ -48,12 +48,12 @@ _SOURCES: tuple[Callable[[Context], Iterator[Notice]], ...] = (
 )
 
 
-def advice(ctx: Context) -> tuple[Notice, ...]:
-    """Return all notices without duplicates. Manifest errors are skipped here because the builders report them."""
-    notices: list[Notice] = []
+def advice(ctx: Context) -> tuple[FieldWarning, ...]:
+    """Return all warnings without duplicates. Manifest errors are skipped here because the builders report them."""
+    warnings: list[FieldWarning] = []
     for source in _SOURCES:
         try:
-            notices += source(ctx)
+            warnings += source(ctx)
         except ManifestError:
             continue
-    return tuple(dict.fromkeys(notices))
+    return tuple(dict.fromkeys(warnings))

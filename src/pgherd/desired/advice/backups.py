@@ -1,4 +1,4 @@
-"""Notices about settings of backups that the pods could not use, or that do not protect."""
+"""Warnings about settings of backups that the pods could not use, or that do not protect."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pgarchive import protection
 from pgarchive.numbers import SCHEDULE, problem, retention_days
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.pods.archive_environment import backup_environment
 from pgherd.desired.pods.environment import Environment
@@ -25,14 +25,14 @@ _FIELDS = {SCHEDULE: "spec.backup.schedule"}
 """Variables that come from a field whose value the schema does not check."""
 
 
-def variables(ctx: Context) -> Iterator[Notice]:
+def variables(ctx: Context) -> Iterator[FieldWarning]:
     """Check backup variables from the manifest and the pod environment ConfigMap."""
     own = {str(entry.get("name")): index for index, entry in enumerate(ctx.postgresql.spec.env or ())}
     environment = postgres_environment(ctx)
     fields = {entry["name"]: _FIELDS.get(entry["name"], "spec.backup") for entry in backup_environment(ctx)}
     for name in sorted(own.keys() & fields.keys()):
         fault = Fault(f"spec.env[{own[name]}].name", "is ignored: spec.backup sets it", "remove it", shown(name))
-        yield Notice("VariableIgnored", fault)
+        yield FieldWarning("VariableIgnored", fault)
     names = {str(entry["name"]) for entry in environment}
     # Some protection settings are independent of the store type. They apply even if another program sets the archive.
     kinds = [kind for kind, archives in _ARCHIVES.items() if names & archives] or ["unknown"]
@@ -44,7 +44,7 @@ def variables(ctx: Context) -> Iterator[Notice]:
         path = fields.get(name, path)
         if value and (error := problem(name, str(value))):
             fault = Fault(path, f"cannot be used for {name}", error.fix, shown(value))
-            yield Notice("BackupSetting", fault, skips=True)
+            yield FieldWarning("BackupSetting", fault, skips=True)
         # No message shows the value: it may be a key.
         known = str(value) if "value" in entry else None
         refusals = (protection.problem(name, known, kind) for kind in kinds)
@@ -52,10 +52,10 @@ def variables(ctx: Context) -> Iterator[Notice]:
             is_refused = name not in protection.WARNING_ONLY
             consequence = "nothing is archived" if is_refused else "has no effect"
             fault = Fault(path, f"{name} {error.problem}, and {consequence}", error.fix)
-            yield Notice("BackupSetting", fault, skips=is_refused)
+            yield FieldWarning("BackupSetting", fault, skips=is_refused)
 
 
-def image(ctx: Context) -> Iterator[Notice]:
+def image(ctx: Context) -> Iterator[FieldWarning]:
     """Spilo ignores the variables of these fields.
 
     The operator's image does not count: without a configuration, ``pgherd validate`` assumes that it is Spilo.
@@ -65,30 +65,32 @@ def image(ctx: Context) -> Iterator[Notice]:
         return
     fields = {"copy": backup.copy_, "recover": backup.recover, "expireEarlierVersions": backup.expire_earlier_versions}
     for field in filter(fields.get, fields):
-        yield Notice("BackupSetting", Fault(f"spec.backup.{field}", "has no effect with Spilo", "use pgherd's image"))
+        yield FieldWarning(
+            "BackupSetting", Fault(f"spec.backup.{field}", "has no effect with Spilo", "use pgherd's image")
+        )
 
 
-def second_store(ctx: Context) -> Iterator[Notice]:
+def second_store(ctx: Context) -> Iterator[FieldWarning]:
     """Another path in the first archive's bucket works, but protects against little."""
     backup = ctx.postgresql.spec.backup
     if backup is not None and (copy := backup.copy_) is not None and copy.root == backup.root:
         lost, fix = "is in the bucket of the first archive, and is lost with it", "choose another provider or account"
-        yield Notice("BackupSetting", Fault("spec.backup.copy.destination", lost, fix, shown(copy.destination)))
+        yield FieldWarning("BackupSetting", Fault("spec.backup.copy.destination", lost, fix, shown(copy.destination)))
 
 
-def dumps(ctx: Context) -> Iterator[Notice]:
+def dumps(ctx: Context) -> Iterator[FieldWarning]:
     """The job only logs a retention that it cannot read."""
     retention = ctx.postgresql.spec.logical_backup_retention
     if retention and retention_days(retention) is None:
         ignored, fix = "is ignored by pgherd's image, which then keeps all dumps", "write it like 3 days or 2 weeks"
-        yield Notice("BackupSetting", Fault("spec.logicalBackupRetention", ignored, fix, shown(retention)))
+        yield FieldWarning("BackupSetting", Fault("spec.logicalBackupRetention", ignored, fix, shown(retention)))
 
 
-def _ignored_directory(environment: Environment) -> Iterator[Notice]:
+def _ignored_directory(environment: Environment) -> Iterator[FieldWarning]:
     """An object store takes precedence over a directory, even if only the operator's configuration names it."""
     given = {str(entry["name"]) for entry in environment if entry.get("value") or "valueFrom" in entry}
     stores = sorted(name for kind, names in _ARCHIVES.items() if kind != "file" for name in names & given)
     if stores and given & _ARCHIVES["file"]:
         ignored = f"has no effect, because {stores[0]} names an object store"
         fix = f"add {stores[0]} with an empty value to spec.env"
-        yield Notice("BackupSetting", Fault("variable WALG_FILE_PREFIX of the pods", ignored, fix))
+        yield FieldWarning("BackupSetting", Fault("variable WALG_FILE_PREFIX of the pods", ignored, fix))

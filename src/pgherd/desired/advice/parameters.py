@@ -1,4 +1,4 @@
-"""Notices about PostgreSQL's parameters and Patroni's settings: ignored, corrected and dangerous values.
+"""Warnings about PostgreSQL's parameters and Patroni's settings: ignored, corrected and dangerous values.
 
 Patroni reports what it ignores or corrects only in its log.
 """
@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from pgherd.api.manifest.server import Patroni
-from pgherd.desired.advice.notice import Notice
-from pgherd.desired.advice.verdicts import notice_of
+from pgherd.desired.advice.field_warning import FieldWarning
+from pgherd.desired.advice.verdicts import warning_of
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.dynamic_configuration import QUORUM, QUORUM_SINCE
 from pgherd.desired.patroni.server_parameters import amount, parameter_fault
@@ -62,21 +62,21 @@ SHORT_TTL = 10
 """Least ``ttl`` of pgherd's image (:mod:`pgherd_instance.patroni.features.short_lock`)."""
 
 
-def parameters(ctx: Context) -> Iterator[Notice]:
+def parameters(ctx: Context) -> Iterator[FieldWarning]:
     for name, value in (ctx.postgresql.spec.postgresql.parameters or {}).items():
         path = f"spec.postgresql.parameters.{name}"
         if fault := parameter_fault(path, name, value) or _replaced(path, name.lower(), value):
-            yield Notice("ParameterIgnored", fault)
+            yield FieldWarning("ParameterIgnored", fault)
         elif problem := _danger(name.lower(), value.strip().lower()):
-            yield Notice("ParameterDangerous", Fault(path, problem, "remove it", shown(value)))
+            yield FieldWarning("ParameterDangerous", Fault(path, problem, "remove it", shown(value)))
         elif ctx.statefulset_exists and (fault := costly_logins(name, value)):
-            yield Notice("ParameterDangerous", fault)
-    yield from dict.fromkeys(filter(None, map(notice_of, ctx.verdicts)))
+            yield FieldWarning("ParameterDangerous", fault)
+    yield from dict.fromkeys(filter(None, map(warning_of, ctx.verdicts)))
 
 
-def access_rules(ctx: Context) -> Iterator[Notice]:
+def access_rules(ctx: Context) -> Iterator[FieldWarning]:
     faults = dict(malformed(ctx.access_rules)) or lockouts(ctx, ctx.access_rules, {})
-    yield from (Notice("AccessRule", fault) for fault in faults.values())
+    yield from (FieldWarning("AccessRule", fault) for fault in faults.values())
 
 
 def is_controlled_by_patroni(name: str) -> bool:
@@ -108,7 +108,7 @@ def _danger(name: str, value: str) -> str:
     return problem if value in values else ""
 
 
-def patroni(ctx: Context) -> Iterator[Notice]:
+def patroni(ctx: Context) -> Iterator[FieldWarning]:
     section = ctx.postgresql.spec.patroni
     if section is None:
         return
@@ -116,13 +116,15 @@ def patroni(ctx: Context) -> Iterator[Notice]:
     major, has = patroni_major(ctx.patroni_version), f"the image has Patroni {ctx.patroni_version}"
     if section.synchronous_mode == QUORUM and 0 < major < QUORUM_SINCE:
         problem = f"needs Patroni {QUORUM_SINCE}, and {has}: the cluster uses synchronous_mode: true"
-        yield Notice("SynchronousMode", Fault("spec.patroni.synchronous_mode", problem, "write true", shown(QUORUM)))
+        yield FieldWarning(
+            "SynchronousMode", Fault("spec.patroni.synchronous_mode", problem, "write true", shown(QUORUM))
+        )
     if section.failsafe_mode and 0 < major < FAILSAFE_SINCE:
         problem = f"has no effect: it needs Patroni {FAILSAFE_SINCE}, and {has}"
-        yield Notice("PatroniSetting", Fault("spec.patroni.failsafe_mode", problem, "use a newer image"))
+        yield FieldWarning("PatroniSetting", Fault("spec.patroni.failsafe_mode", problem, "use a newer image"))
 
 
-def _timing(section: Patroni) -> Iterator[Notice]:
+def _timing(section: Patroni) -> Iterator[FieldWarning]:
     """Patroni shortens its pauses until ``loop_wait + 2 * retry_timeout`` is at most ``ttl``."""
     written = {key: getattr(section, key) for key in ("ttl", "loop_wait", "retry_timeout")}
     least = {"ttl": LEAST_TTL, "loop_wait": LEAST_LOOP_WAIT, "retry_timeout": LEAST_RETRY_TIMEOUT}
@@ -134,12 +136,12 @@ def _timing(section: Patroni) -> Iterator[Notice]:
             f"is short: pgherd's image uses ttl {ttl}, loop_wait {LEAST_LOOP_WAIT} and retry_timeout {retry_timeout}, "
             f"and other images raise it to {LEAST_TTL}"
         )
-        yield Notice("PatroniSetting", Fault("spec.patroni.ttl", problem, "", str(values["ttl"])))
+        yield FieldWarning("PatroniSetting", Fault("spec.patroni.ttl", problem, "", str(values["ttl"])))
         return
     for key, value in values.items():
         if value < least[key]:
             problem = f"is raised to {least[key]}, the minimum that Patroni accepts"
-            yield Notice("PatroniSetting", Fault(f"spec.patroni.{key}", problem, "", str(value)))
+            yield FieldWarning("PatroniSetting", Fault(f"spec.patroni.{key}", problem, "", str(value)))
             values[key] = least[key]
     ttl, loop_wait, retry_timeout = values.values()
     if loop_wait + 2 * retry_timeout <= ttl:
@@ -152,4 +154,4 @@ def _timing(section: Patroni) -> Iterator[Notice]:
     if key != "ttl":
         problem = f"does not fit: loop_wait + 2 * retry_timeout exceeds the ttl of {ttl}, so Patroni uses {changed}"
     fix = f"write ttl: {loop_wait + 2 * retry_timeout}, or smaller values for the other two"
-    yield Notice("PatroniSetting", Fault(f"spec.patroni.{key}", problem, fix, str(written[key])))
+    yield FieldWarning("PatroniSetting", Fault(f"spec.patroni.{key}", problem, fix, str(written[key])))

@@ -1,6 +1,6 @@
-"""Notices about replication slots that will not be created.
+"""Warnings about replication slots that will not be created.
 
-A running server may have what the manifest lacks, such as a database or an earlier ``wal_level``. So those notices end
+A running server may have what the manifest lacks, such as a database or an earlier ``wal_level``. So those warnings end
 once a server runs, and the condition ``ReplicationSlots`` reports what it really has.
 """
 
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases
 from pgherd.desired.patroni.server_parameters import amount
@@ -22,19 +22,19 @@ REASON = "SlotIgnored"
 LIMIT, LEAST = "max_replication_slots", 4
 
 
-def slots(ctx: Context) -> Iterator[Notice]:
+def slots(ctx: Context) -> Iterator[FieldWarning]:
     desired = desired_slots(ctx.postgresql)
     databases = _databases(ctx) if desired else set()
     for slot in desired:
         if slot.is_stream and slot.database not in databases:
-            continue  # the notice on the stream's database comes first
+            continue  # the warning on the stream's database comes first
         if slot.fault is not None:
-            yield Notice(REASON, slot.fault, skips=not slot.is_stream)
+            yield FieldWarning(REASON, slot.fault, skips=not slot.is_stream)
         elif fault := _without_effect(ctx, slot):
-            yield Notice(REASON, fault)
+            yield FieldWarning(REASON, fault)
     if desired and not ctx.server_version:
         usable = [slot for slot in desired if slot.fault is None]
-        yield from (Notice(REASON, fault) for fault in _prerequisites(ctx, usable))
+        yield from (FieldWarning(REASON, fault) for fault in _prerequisites(ctx, usable))
 
 
 def _databases(ctx: Context) -> set[str]:

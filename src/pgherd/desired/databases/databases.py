@@ -46,7 +46,7 @@ def desired_databases(ctx: Context, roles: DesiredRoles) -> DesiredDatabases:
     """Return the databases of ``spec.databases``, then the prepared ones.
 
     Entries with an invalid name or unknown owner are skipped. For a database in both sections, ``spec.databases`` sets
-    the owner. Problems of prepared databases are notices (:mod:`pgherd.desired.advice.databases`).
+    the owner. Problems of prepared databases are warnings (:mod:`pgherd.desired.advice.databases`).
     """
     databases = []
     faults = []

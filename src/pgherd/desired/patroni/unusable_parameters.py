@@ -1,7 +1,7 @@
 """Well-formed parameter values that prevent PostgreSQL from starting or pgherd from working.
 
 Invariant: such a value never reaches a server that runs without it. A new cluster that has one is refused. An existing
-cluster keeps its current value, and a notice names the field.
+cluster keeps its current value, and a warning names the field.
 
 Only rules that need no server are here. Others are tried out in the primary's pod before a change is sent
 (:mod:`pgherd.observe.trials`).

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.pods.service_account import account_name, desired_shared
 from pgherd.errors import Fault
@@ -48,7 +48,7 @@ def plan_account_role(cluster: Cluster) -> Iterator[Step]:
         )
 
 
-def account_role_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
+def account_role_warnings(observed: Observed, ctx: Context) -> Iterator[FieldWarning]:
     """Name the pods that lack the account's role, which EKS injects only into new pods.
 
     They are not recreated: they may work with another identity, and an update of the operator restarts no pod.
@@ -60,4 +60,4 @@ def account_role_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
     if pods:
         problem = f"has not reached {', '.join(pods)}, because EKS gives the role only to new pods"
         fix = f"run kubectl -n {ctx.namespace} annotate pod {' '.join(pods)} {ROLLING_UPDATE_FLAG}=true"
-        yield Notice("RoleNotInjected", Fault("configuration.aws_or_gcp.irsa_role_arn", problem, fix))
+        yield FieldWarning("RoleNotInjected", Fault("configuration.aws_or_gcp.irsa_role_arn", problem, fix))

@@ -30,7 +30,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state, why_missing, why_no_leader
-from pgherd.plan.image_notices import FILES_MISSING
+from pgherd.plan.image_warnings import FILES_MISSING
 from pgherd.plan.leadership.election import describe_election
 from pgherd.plan.leadership.only_standby import commits_need_standby
 from pgherd.plan.leadership.replay_stop import replay_state
@@ -194,7 +194,7 @@ def _validity(facts: StatusFacts) -> DerivedCondition:
     if faults:
         sentences = dict.fromkeys(str(sentence) for fault in faults for sentence in fault.faults)
         return DerivedCondition(kind, False, Reason.INVALID, "; ".join(sentences))
-    advice = "; ".join(notice.message for notice in facts.advice)
+    advice = "; ".join(warning.message for warning in facts.advice)
     details = Details(missing_files="; ".join(one.message for one in facts.advice if one.reason == FILES_MISSING))
     if isinstance(manifest, Postgresql) and manifest.spec.postgresql.version in END_OF_LIFE_VERSIONS:
         return DerivedCondition(kind, True, Reason.VERSION_PAST_END_OF_LIFE, advice, details=details)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pgherd.api.conditions import ClusterStatus, ConditionType
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.facts.observed import Observed
 from pgherd.facts.postgresql import ROLLED_OUT
@@ -31,7 +31,7 @@ class StatusFacts:
     desired: int | None
     failures: Sequence[str] = ()
     previous: Mapping[str, Any] = field(default_factory=dict)
-    advice: Sequence[Notice] = ()
+    advice: Sequence[FieldWarning] = ()
     context: Context | None = field(default=None, repr=False)
     failed_steps: Sequence[tuple[Step, str]] = ()
     """Those of the ``failures`` that are a step's own error, each with its step."""

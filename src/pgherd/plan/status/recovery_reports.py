@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from pgherd.api.conditions import ConditionType, Reason
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
 from pgherd.facts.recovery_review import is_reviewed, review_command
@@ -44,12 +44,12 @@ def _cure(observed: Observed, at: str) -> str:
     return f". To fix: {copy}, then run {review_command(observed, at)}"
 
 
-def namesake_notices(observed: Observed) -> Iterator[Notice]:
+def namesake_warnings(observed: Observed) -> Iterator[FieldWarning]:
     """Warn if the store has data under this name that the cluster lacks."""
     member = observed.leader.member if observed.leader is not None else None
     if member is not None and (found := member.tags.get(NAMESAKES)):
         fix = 'see "Recover from a disaster" in the manual; if this cluster has the right data, set the field to false'
-        yield Notice("OtherArchive", Fault("spec.backup.recover", str(found), fix))
+        yield FieldWarning("OtherArchive", Fault("spec.backup.recover", str(found), fix))
 
 
 def recovery_wait(observed: Observed) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from pgherd.api.configuration.compat import notices
+from pgherd.api.configuration.compat import option_warnings
 from pgherd.api.configuration.operator_configuration import Origin
 from pgherd.api.reference.fields import option_defaults
 from pgherd.client.permissions import Right
@@ -60,7 +60,7 @@ async def _checks(session: Session) -> list[Any]:
 
 
 def _warnings(settings: Settings) -> list[str]:
-    return [*map(str, notices(settings.config, settings.content)), *settings.warnings]
+    return [*map(str, option_warnings(settings.config, settings.content)), *settings.warnings]
 
 
 async def options(request: PageRequest) -> Page:

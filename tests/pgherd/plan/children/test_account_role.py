@@ -7,7 +7,7 @@ from dataclasses import replace
 from pgherd.facts.account_role import IRSA_ANNOTATION, AccountRole
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
-from pgherd.plan.children.service_account import account_role_notices
+from pgherd.plan.children.service_account import account_role_warnings
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster, pod
 
@@ -30,5 +30,5 @@ def test_pods_without_the_role_are_named() -> None:
     injected = pod(1, REPLICA, "", {"postgres": "postgres:1"})
     injected["spec"]["containers"][0]["env"].append({"name": "AWS_ROLE_ARN", "value": "old"})
     cluster = make_cluster([LEADER, REPLICA], options={"irsa_role_arn": "old"}, extra=[injected])
-    (notice,) = account_role_notices(replace(cluster.observed, account_role=OLD), cluster.context)
-    assert "kubectl -n pg-demo annotate pod acid-demo-0 zalando-postgres-operator-rolling" in str(notice)
+    (warning,) = account_role_warnings(replace(cluster.observed, account_role=OLD), cluster.context)
+    assert "kubectl -n pg-demo annotate pod acid-demo-0 zalando-postgres-operator-rolling" in str(warning)

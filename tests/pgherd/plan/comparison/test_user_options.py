@@ -77,5 +77,5 @@ def test_a_mistake_revokes_nothing_and_a_removal_does():
     ],
 )
 def test_an_unusable_entry_is_skipped(entry, problem):
-    (notice,) = (one for one in advice(context({**SPEC, "userOptions": entry})) if one.skips)
-    assert problem in notice.message
+    (warning,) = (one for one in advice(context({**SPEC, "userOptions": entry})) if one.skips)
+    assert problem in warning.message

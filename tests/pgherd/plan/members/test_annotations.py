@@ -75,5 +75,5 @@ def test_annotations_of_patroni_and_the_operator_cannot_be_set_by_users() -> Non
         "acid-demo-0": {"a": "1"}
     }
     context = make_cluster([LEADER], spec={"podAnnotations": HOSTILE}).context
-    told = [notice.message for notice in advice(context) if notice.reason == "AnnotationSkipped"]
+    told = [warning.message for warning in advice(context) if warning.reason == "AnnotationSkipped"]
     assert [message.split()[1].rstrip(":") for message in told] == sorted(HOSTILE)

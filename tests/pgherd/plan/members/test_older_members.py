@@ -8,7 +8,7 @@ import pytest
 
 from pgherd.facts.source import Silent
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.image_notices import image_notices
+from pgherd.plan.image_warnings import image_warnings
 from pgherd.plan.leadership.cluster_role import plan_cluster_role
 from pgherd.plan.leadership.handover import unfit
 from pgherd.plan.members.causes import pods_to_recreate
@@ -38,8 +38,8 @@ def test_a_member_with_the_accepted_image_may_take_over() -> None:
 
 def test_a_failover_to_an_older_member_is_reported_and_ended() -> None:
     cluster = make_cluster([LEADER.but(minor=6, tags={TAG: "18.7"}, images=PREVIOUS_IMAGE), REPLICA.but(minor=7)])
-    (notice,) = image_notices(cluster.observed, cluster.context)
-    assert "runs PostgreSQL 18.6 on data that 18.7 has written" in notice.message
+    (warning,) = image_warnings(cluster.observed, cluster.context)
+    assert "runs PostgreSQL 18.6 on data that 18.7 has written" in warning.message
     assert list(pods_to_recreate(with_lazy_updates(cluster))) == ["acid-demo-0"]
 
 

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from pgherd.api import parse_configmap
-from pgherd.api.configuration.compat import notices
+from pgherd.api.configuration.compat import option_warnings
 from pgherd.api.configuration.etcd import etcd_faults
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.context import Context
@@ -66,7 +66,7 @@ def variables(ctx: Context) -> dict[str, str]:
 
 
 def kept(cluster: Cluster) -> list[str]:
-    return [notice.message for notice in advice(cluster.context) if notice.reason == "StoreKept"]
+    return [warning.message for warning in advice(cluster.context) if warning.reason == "StoreKept"]
 
 
 def having(cluster: Cluster, kind: str, view: View) -> Cluster:
@@ -260,7 +260,7 @@ def test_a_variable_cannot_split_the_members(name: str) -> None:
 def test_failsafe_mode_is_the_default_with_etcd(options: dict[str, Any], spec: dict[str, Any], is_on: bool) -> None:
     ctx = replace(context(manifest(**spec)), config=parse_configmap(options))
     assert failsafe_mode(ctx) is is_on
-    assert any(notice.reason == "FailsafeOff" for notice in advice(ctx)) is (bool(options) and not is_on)
+    assert any(warning.reason == "FailsafeOff" for warning in advice(ctx)) is (bool(options) and not is_on)
 
 
 @pytest.mark.parametrize(
@@ -280,7 +280,7 @@ def test_an_unusable_option_is_named(options: dict[str, Any]) -> None:
 
 
 def test_options_for_etcd_need_its_host() -> None:
-    assert [fault.path for fault in notices(configuration(etcd_ca_secret="a"))] == ["etcd_ca_secret"]
+    assert [fault.path for fault in option_warnings(configuration(etcd_ca_secret="a"))] == ["etcd_ca_secret"]
 
 
 @pytest.mark.parametrize(("address", "reason"), [("10.0.0.0", "True PrimaryUp"), ("10.0.0.1", "False NoAddress")])
@@ -322,7 +322,7 @@ def test_a_pod_that_never_reached_etcd_gets_the_corrected_address(label: str, st
 )
 def test_spilo_with_patroni_4_gets_a_warning(image: str, patroni: str, warns: bool) -> None:
     ctx = context(manifest(dockerImage=image), ETCD, patroni_version=patroni)
-    assert any(notice.reason == "SpiloWithEtcd" for notice in advice(ctx)) is warns
+    assert any(warning.reason == "SpiloWithEtcd" for warning in advice(ctx)) is warns
 
 
 @pytest.mark.parametrize(("had", "options"), [({}, ETCD), (ETCD, {}), (ETCD, {"etcd_host": "two:2379"})])

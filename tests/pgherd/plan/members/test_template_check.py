@@ -17,7 +17,7 @@ from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
 from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.comparison.template import images
-from pgherd.plan.image_notices import image_notices
+from pgherd.plan.image_warnings import image_warnings
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.image_needs import ARCHIVE_VARIABLE, Need, Needs
@@ -66,8 +66,8 @@ def image(made: World) -> str:
     return images(made.cluster.statefulset)["postgres"]
 
 
-def notices(made: World) -> str:
-    return "; ".join(notice.message for notice in image_notices(made.observed, made.context))
+def warnings(made: World) -> str:
+    return "; ".join(warning.message for warning in image_warnings(made.observed, made.context))
 
 
 def note(made: World) -> None:
@@ -172,7 +172,7 @@ def test_the_command_in_the_message_applies_one_refused_change() -> None:
     made = refused()
     annotate(made, told(made)[0].rpartition(f"{CHECK_OVERRIDE}=")[2])
     assert image(made) == "new:2"
-    assert f"the annotation {CHECK_OVERRIDE} is skip-" in notices(made)
+    assert f"the annotation {CHECK_OVERRIDE} is skip-" in warnings(made)
     made.manifest = world({"dockerImage": "new:3"}).manifest
     assert CHECK in told(made)
 
@@ -180,7 +180,7 @@ def test_the_command_in_the_message_applies_one_refused_change() -> None:
 def test_a_cluster_that_does_not_start_gets_its_repair_at_once() -> None:
     made = world(NEW, CRASHING, was=OLD)
     assert told(made)[:2] == [NOTE, APPLY]
-    assert "no member started" in notices(made)
+    assert "no member started" in warnings(made)
 
 
 def test_a_rolling_update_is_reverted_without_a_check() -> None:
@@ -193,7 +193,7 @@ def test_a_hibernated_cluster_wakes_with_its_image_and_is_then_checked() -> None
     cluster = make_cluster([], spec=NEW | asleep, was=OLD | asleep)
     made = World(cluster.observed, written_manifest(cluster), cluster.config, cluster.now)
     assert told(made) == []
-    assert notices(made).startswith("the image new:2: is checked and applied once the cluster runs again")
+    assert warnings(made).startswith("the image new:2: is checked and applied once the cluster runs again")
     made.manifest = world(NEW).manifest
     assert (told(made)[0], image(made)) == (APPLY, "old:1")
     steps = [item.step.describe() for item in until_settled(made).steps]
@@ -210,7 +210,7 @@ def test_the_check_waits_for_the_databases_and_then_says_that_they_were_not_read
     check(made, {"terminated": {"exitCode": 0, "message": "only files were compared"}})
     until_settled(made)
     assert image(made) == "old:2"
-    assert "the databases were not read: login refused; only files were compared" in notices(made)
+    assert "the databases were not read: login refused; only files were compared" in warnings(made)
 
 
 @pytest.mark.parametrize(
@@ -231,7 +231,7 @@ def test_a_pod_without_a_result_holds_nothing_back_unless_required(
     made.now += timedelta(minutes=minutes)
     note(made)
     assert image(made) == ("old:1" if required else "new:2")
-    assert ("its pod gave no result" in notices(made)) is not required
+    assert ("its pod gave no result" in warnings(made)) is not required
 
 
 def test_the_pod_gets_the_needs_and_the_variables_but_no_credentials() -> None:
@@ -325,7 +325,7 @@ def test_an_upgrade_waits_for_the_check_but_not_for_a_refused_image() -> None:
 
 def test_files_that_the_primary_misses_are_named() -> None:
     made = world({}, LEADER.but(annotations={MISSING_FILES: '{"shop": ["extension postgis 3.5.2"]}'}))
-    assert "database shop needs extension postgis 3.5.2; use an image that has them" in notices(made)
+    assert "database shop needs extension postgis 3.5.2; use an image that has them" in warnings(made)
 
 
 def test_a_copy_gets_the_image_that_the_members_kept() -> None:

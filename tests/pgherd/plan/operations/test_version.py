@@ -94,7 +94,7 @@ def test_the_next_major_version_is_one_line(tmp_path: Path) -> None:
 
 def test_a_lower_version_is_reported() -> None:
     seen = make_cluster([LEADER, REPLICA], spec=of("17"), was=of("18"))
-    assert [notice.reason for notice in advice(seen.context)] == ["VersionHeld"]
+    assert [warning.reason for warning in advice(seen.context)] == ["VersionHeld"]
     assert advice(make_cluster([LEADER], spec=of("18")).context) == ()
 
 

@@ -8,7 +8,7 @@ from unittest.mock import ANY
 
 import pytest
 
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.unknown import Unknown
@@ -256,8 +256,8 @@ def test_generation() -> None:
 
 def test_advice_is_a_warning_and_nothing_else() -> None:
     told_once = (
-        Notice("InstanceLimits", Fault("spec.numberOfInstances", "is lowered to 3")),
-        Notice("VersionHeld", Fault("spec.postgresql.version", "has no effect")),
+        FieldWarning("InstanceLimits", Fault("spec.numberOfInstances", "is lowered to 3")),
+        FieldWarning("VersionHeld", Fault("spec.postgresql.version", "has no effect")),
     )
     sentences = "spec.numberOfInstances: is lowered to 3; spec.postgresql.version: has no effect"
     advised = replace(account([LEADER, REPLICA]), advice=told_once)

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import asdict
 
 from pgdiagnosis.sql_text import identifier
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.databases.databases import locale_of
 from pgherd.errors import Fault
@@ -16,7 +16,7 @@ from pgherd.facts.observed import Observed
 from pgherd.fields.paths import path_of
 
 
-def creation_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
+def creation_warnings(observed: Observed, ctx: Context) -> Iterator[FieldWarning]:
     for name, options in sorted((ctx.postgresql.spec.database_options or {}).items()):
         if (creation := observed.creations.get(name)) is None:
             continue
@@ -29,14 +29,16 @@ def creation_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
         if differences:
             problem = f"cannot change the existing database, whose {', '.join(differences)}"
             fix = "correct the field, or move the data into a new database"
-            yield Notice("LocaleDiffers", Fault(path, problem, fix))
+            yield FieldWarning("LocaleDiffers", Fault(path, problem, fix))
         if options.init_sql and not creation.initialization:
             problem = "does not run, because the database was not created with it"
-            yield Notice("InitSqlNotRun", Fault(f"{path}.initSql", problem, "run it yourself if needed, and remove it"))
+            yield FieldWarning(
+                "InitSqlNotRun", Fault(f"{path}.initSql", problem, "run it yourself if needed, and remove it")
+            )
         yield from _updates(observed, name, options.extensions or ())
 
 
-def _updates(observed: Observed, database: str, extensions: Iterable[str]) -> Iterator[Notice]:
+def _updates(observed: Observed, database: str, extensions: Iterable[str]) -> Iterator[FieldWarning]:
     contents = observed.last_catalogs.contents.get(database) if observed.last_catalogs else None
     if not isinstance(contents, Contents) or contents.schemas is None:
         return
@@ -46,7 +48,7 @@ def _updates(observed: Observed, database: str, extensions: Iterable[str]) -> It
         if installed and installed.available not in ("", installed.version):
             problem = f"{name} has version {installed.version}, and the server offers {installed.available}"
             fix = f"if the application supports that, run ALTER EXTENSION {identifier(name)} UPDATE"
-            yield Notice("ExtensionOutdated", Fault(path, problem, fix))
+            yield FieldWarning("ExtensionOutdated", Fault(path, problem, fix))
 
 
 def _normalized(name: str) -> list[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.databases.removal import DROP
 from pgherd.errors import Fault
@@ -16,7 +16,7 @@ DESTROYS_TENANT = "DestroysTenant"
 _SHOWN = 5
 
 
-def tenant_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
+def tenant_warnings(observed: Observed, ctx: Context) -> Iterator[FieldWarning]:
     if ctx.postgresql.spec.tenants is None:
         return
     if observed.last_catalogs is not None:
@@ -24,16 +24,16 @@ def tenant_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
     yield from _destructions(observed, ctx)
 
 
-def _open_databases(catalogs: Catalogs) -> Iterator[Notice]:
+def _open_databases(catalogs: Catalogs) -> Iterator[FieldWarning]:
     public = {name for name, database in catalogs.databases.items() if database.is_entered and database.is_public}
     if names := sorted(public - catalogs.tenant_databases.keys() - {"postgres"}):
         more = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""
         problem = f"tenants can also connect to {', '.join(names[:_SHOWN])}{more}"
         fix = "grant CONNECT to the roles that need it, including the pooler's, and revoke it from PUBLIC"
-        yield Notice("OpenToTenants", Fault("spec.tenants", problem, fix))
+        yield FieldWarning("OpenToTenants", Fault("spec.tenants", problem, fix))
 
 
-def _destructions(observed: Observed, ctx: Context) -> Iterator[Notice]:
+def _destructions(observed: Observed, ctx: Context) -> Iterator[FieldWarning]:
     """A preview may be unable to read the catalogs. The status then names the tenants."""
     removal, catalogs = ctx.postgresql.spec.removal, observed.last_catalogs
     if removal is None or removal.databases != DROP:
@@ -43,4 +43,4 @@ def _destructions(observed: Observed, ctx: Context) -> Iterator[Notice]:
         owners = {name: str(record.owner) for name, record in catalogs.tenant_databases.items()}
     for name in sorted(owners.keys() & (removal.destroy_data_of or ())):
         problem = f"drops {name} with all its data, at once unless PostgresDatabase {owners[name]} still holds it"
-        yield Notice(DESTROYS_TENANT, Fault("spec.removal.destroyDataOf", problem, "remove the entry to keep it"))
+        yield FieldWarning(DESTROYS_TENANT, Fault("spec.removal.destroyDataOf", problem, "remove the entry to keep it"))

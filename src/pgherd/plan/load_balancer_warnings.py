@@ -8,15 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
 from pgherd.facts.services import Service
 from pgjobs.keys import ADDITIONAL_SERVICE
 
 
-def load_balancer_notices(observed: Observed) -> Iterator[Notice]:
-    """Yield a notice for each load balancer with an IPv6 address and no IPv6 range."""
+def load_balancer_warnings(observed: Observed) -> Iterator[FieldWarning]:
+    """Yield a warning for each load balancer with an IPv6 address and no IPv6 range."""
     for name, service in sorted(observed.children.get("Service", {}).items()):
         if not isinstance(service, Service) or service.spec.type != "LoadBalancer":
             continue
@@ -24,4 +24,4 @@ def load_balancer_notices(observed: Observed) -> Iterator[Notice]:
             problem = f"has no IPv6 range, so the load balancer of Service {name} may admit every client"
             fix = "add your clients' IPv6 ranges, or ::1/128 to admit none"
             section = "spec.additionalServices[]" if ADDITIONAL_SERVICE in service.metadata.labels else "spec"
-            yield Notice("LoadBalancerOpen", Fault(f"{section}.allowedSourceRanges", problem, fix=fix))
+            yield FieldWarning("LoadBalancerOpen", Fault(f"{section}.allowedSourceRanges", problem, fix=fix))

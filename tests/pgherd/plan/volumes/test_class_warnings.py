@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pgherd.plan.volumes.class_notices import storage_class_notices
+from pgherd.plan.volumes.class_warnings import storage_class_warnings
 from tests.pgherd.plan.claims import claim
 from tests.pgherd.plan.worlds import LEADER, make_cluster
 
@@ -17,5 +17,5 @@ def test_a_bound_claim_of_another_class_is_a_warning(desired: str, volume: str, 
     existing = claim("pgdata-acid-demo-0", "5Gi")
     existing["spec"] |= {"storageClassName": "fast", "volumeName": volume}
     cluster = make_cluster([LEADER], spec={"volume": {"size": "5Gi", "storageClass": desired}}, extra=[existing])
-    problems = [notice.fault.problem for notice in storage_class_notices(cluster.observed)]
+    problems = [warning.fault.problem for warning in storage_class_warnings(cluster.observed)]
     assert problems == ["only new volumes get the class fsat, and existing ones have fast"] * warns

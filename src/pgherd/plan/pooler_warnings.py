@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.tuned_parameters import whole_amount
 from pgherd.desired.poolers.settings import pooler_section, poolers
@@ -23,16 +23,16 @@ FIELD = "spec.connectionPooler.maxDBConnections"
 _NO_CLIENTS = frozenset({"postgres", "template0", "template1"})
 
 
-def pooler_notices(observed: Observed, ctx: Context) -> Iterator[Notice]:
+def pooler_warnings(observed: Observed, ctx: Context) -> Iterator[FieldWarning]:
     if not poolers(ctx):
         return
     asked, tenants = demand(ctx), ctx.postgresql.spec.tenants
     if (allowed := _server_limit(observed, ctx)) and (fault := _of_server(observed, ctx, asked, allowed)):
-        yield Notice(REASON, fault)
+        yield FieldWarning(REASON, fault)
     if tenants is not None and tenants.connection_limit and asked.of_role > tenants.connection_limit:
         problem = f"is less than the {asked.of_role} connections that the pooler can open for one tenant"
         fix = f"raise it, or {_smaller(asked, tenants.connection_limit)}"
-        yield Notice(REASON, Fault("spec.tenants.connectionLimit", problem, fix, str(tenants.connection_limit)))
+        yield FieldWarning(REASON, Fault("spec.tenants.connectionLimit", problem, fix, str(tenants.connection_limit)))
 
 
 def _of_server(observed: Observed, ctx: Context, asked: Demand, allowed: int) -> Fault | None:

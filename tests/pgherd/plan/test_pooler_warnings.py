@@ -6,7 +6,7 @@ from typing import Any
 
 from pgherd.facts.catalogs import Catalogs, DatabaseFacts
 from pgherd.facts.poolers import GATE, Gate
-from pgherd.plan.pooler_notices import pooler_notices
+from pgherd.plan.pooler_warnings import pooler_warnings
 from tests.pgherd.plan.worlds import LEADER, make_cluster, seeing
 
 OURS, ZALANDO = "registry.example/pgherd/pooler:1", "registry.example/acid/pgbouncer:master-32"
@@ -21,7 +21,7 @@ def warnings(limit: int = 100, gates: tuple[Gate, ...] = (), tenants: Any = None
     databases = {name: DatabaseFacts(name, "postgres") for name in ("postgres", "template1", "shop", "wiki", "git")}
     catalogs = Catalogs(server_version=180000, roles={}, databases=databases)
     cluster = seeing(make_cluster([LEADER], spec=spec), gates=gates, last_catalogs=catalogs)
-    return [notice.message for notice in pooler_notices(cluster.observed, cluster.context)]
+    return [warning.message for warning in pooler_warnings(cluster.observed, cluster.context)]
 
 
 def test_the_default_sizes_fit() -> None:

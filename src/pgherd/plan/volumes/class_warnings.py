@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.desired.advice.notice import Notice
+from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
 
 
-def storage_class_notices(observed: Observed) -> Iterator[Notice]:
-    """Yield one notice for all members whose bound claims have another class than the manifest."""
+def storage_class_warnings(observed: Observed) -> Iterator[FieldWarning]:
+    """Yield one warning for all members whose bound claims have another class than the manifest."""
     manifest = observed.manifest
     if not isinstance(manifest, Postgresql) or not (desired := manifest.spec.volume.storage_class):
         return
@@ -23,4 +23,4 @@ def storage_class_notices(observed: Observed) -> Iterator[Notice]:
     if others := sorted(name or "no class" for name in present - {desired}):
         problem = f"only new volumes get the class {desired}, and existing ones have {', '.join(others)}"
         fix = f"check that the class exists and run pgherd move {observed.key.name}, or set the field back"
-        yield Notice("StorageClassDiffers", Fault("spec.volume.storageClass", problem, fix=fix))
+        yield FieldWarning("StorageClassDiffers", Fault("spec.volume.storageClass", problem, fix=fix))

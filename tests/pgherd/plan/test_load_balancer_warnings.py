@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pgherd.plan.load_balancer_notices import load_balancer_notices
+from pgherd.plan.load_balancer_warnings import load_balancer_warnings
 from tests.pgherd.plan.worlds import LEADER, observed
 
 
@@ -15,5 +15,5 @@ from tests.pgherd.plan.worlds import LEADER, observed
 def test_an_ipv6_load_balancer_needs_an_ipv6_range(address: str, ranges: list[str], is_open: bool) -> None:
     spec = {"type": "LoadBalancer", "clusterIP": address, "loadBalancerSourceRanges": ranges}
     service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "acid-demo"}, "spec": spec}
-    notices = list(load_balancer_notices(observed([LEADER], extra=[service])))
-    assert [notice.reason for notice in notices] == ["LoadBalancerOpen"] * is_open
+    warnings = list(load_balancer_warnings(observed([LEADER], extra=[service])))
+    assert [warning.reason for warning in warnings] == ["LoadBalancerOpen"] * is_open

@@ -8,7 +8,7 @@ from pgherd.errors import Fault
 
 
 @dataclass(frozen=True)
-class Notice:
+class FieldWarning:
     """A warning with a CamelCase ``reason``, as in Kubernetes events. ``ResourceLimits`` is from the Zalando operator.
 
     ``fault`` names the field, the problem and the fix. ``skips`` is true if the requested object is not created.
