@@ -12,8 +12,8 @@ from pgdiagnosis.causes import Fix, set_field
 from pgdiagnosis.indexes import proposal
 from pgdiagnosis.plans import LARGE
 from pgdiagnosis.report import StatementRow
-from pgdiagnosis.sql_text import qualified
 from pgdiagnosis.units import counted, duration, percent, size
+from pgjobs.sql_quoting import qualified
 
 DEAD = 0.3
 """Fraction of dead rows that autovacuum would not allow if it kept up."""

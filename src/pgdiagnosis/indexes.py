@@ -13,8 +13,8 @@ from itertools import groupby
 from pgdiagnosis.causes import Fix
 from pgdiagnosis.conditions import Term, Test, bare, unquoted
 from pgdiagnosis.plans import LARGE, Plan, Scan, Table
-from pgdiagnosis.sql_text import identifier, qualified
 from pgdiagnosis.units import counted, number, percent
+from pgjobs.sql_quoting import qualified, readable_identifier
 
 SELECTIVE = 0.05
 """An index helps a scan that keeps less than this fraction of the rows."""
@@ -148,7 +148,7 @@ def _usable(plan: Plan, table: Table, terms: Sequence[Term]) -> list[Term]:
     found = []
     for term in terms:
         if column := column_of(term, table):
-            found.append(Term(identifier(column), term.columns, term.test, term.alternative))
+            found.append(Term(readable_identifier(column), term.columns, term.test, term.alternative))
         elif term.key in plan.immutable and (not term.cast or table.types.get(term.columns[0]) not in _TEXTS):
             found.append(term)
     return found
@@ -160,7 +160,7 @@ _TEXTS = ("text", "character varying", "character")
 def _order_of_index(scan: Scan, table: Table) -> tuple[str, ...]:
     """A scan that walks an index until it has its first rows needs that order."""
     keys = table.indexes.get(scan.indexes[0], ()) if scan.limited and scan.filtered and scan.indexes else ()
-    return tuple(map(identifier, keys)) if all("(" not in key for key in keys) else ()
+    return tuple(map(readable_identifier, keys)) if all("(" not in key for key in keys) else ()
 
 
 def _sorted(equal: Sequence[Term], order: Sequence[str]) -> Index:
@@ -179,7 +179,7 @@ def _best(plan: Plan, terms: Sequence[Term]) -> Index | None:
     if by_test[Test.PREFIX]:
         return Index((by_test[Test.PREFIX][0],), (" text_pattern_ops",))
     if by_test[Test.PATTERN] and plan.trigrams:
-        schema = "" if plan.trigrams == "available" else f"{identifier(plan.trigrams)}."
+        schema = "" if plan.trigrams == "available" else f"{readable_identifier(plan.trigrams)}."
         return Index((by_test[Test.PATTERN][0],), (f" {schema}gin_trgm_ops",), "gin")
     keys = tuple(dict.fromkeys([*by_test[Test.EQUAL], *by_test[Test.RANGE][:1]]))[:MAX_KEYS]
     return Index(keys, ("",) * len(keys)) if keys and not by_test[Test.PATTERN] else None

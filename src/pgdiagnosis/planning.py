@@ -12,8 +12,7 @@ from collections.abc import Iterable
 
 from pgdiagnosis.indexes import MAX_PARTITIONS
 from pgdiagnosis.plans import Plan, Reference, Table
-from pgdiagnosis.sql_text import identifier, qualified
-from pgjobs.sql_quoting import hex_literal
+from pgjobs.sql_quoting import hex_literal, qualified, readable_identifier
 
 PLANNABLE = re.compile(r"\s*\(*\s*(SELECT|WITH|UPDATE|DELETE|INSERT|MERGE)\b", re.IGNORECASE)
 TRUNCATED = 1000
@@ -140,7 +139,7 @@ def references(schema: str, table: str) -> str:
 
 def lookup(reference: Reference) -> str:
     """Return the statement that PostgreSQL runs for each deleted row."""
-    conditions = (f"{identifier(column)} = ${number}" for number, column in enumerate(reference.columns, 1))
+    conditions = (f"{readable_identifier(column)} = ${number}" for number, column in enumerate(reference.columns, 1))
     return f"SELECT FROM {qualified(reference.schema, reference.table)} WHERE {' AND '.join(conditions)}"
 
 

@@ -10,7 +10,7 @@ from typing import Any
 from msgspec import Struct
 
 from pgdiagnosis.conditions import Term, Test, key_of, terms
-from pgdiagnosis.sql_text import identifier, qualified
+from pgjobs.sql_quoting import qualified, readable_identifier
 
 LARGE = 10_000
 """Rows from which a sequential scan is worth avoiding."""
@@ -91,7 +91,7 @@ class Scan(Struct, frozen=True, omit_defaults=True):
     @property
     def conditions(self) -> tuple[Term, ...]:
         """The terms. Older pods report only the columns."""
-        return self.terms or tuple(Term(identifier(column), (column,)) for column in self.columns)
+        return self.terms or tuple(Term(readable_identifier(column), (column,)) for column in self.columns)
 
 
 class Inner(Struct, frozen=True):

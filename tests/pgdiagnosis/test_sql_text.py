@@ -6,7 +6,8 @@ import pytest
 
 from pgdiagnosis.plans import outline
 from pgdiagnosis.scrubbing import scrub
-from pgdiagnosis.sql_text import identifier, normalized, shape
+from pgdiagnosis.sql_text import normalized, shape
+from pgjobs.sql_quoting import readable_identifier
 
 
 @pytest.mark.parametrize(
@@ -52,7 +53,7 @@ def test_passwords_in_any_quoting_are_scrubbed(text: str) -> None:
     ],
 )
 def test_names_are_quoted(name: str, sql: str) -> None:
-    assert identifier(name) == sql
+    assert readable_identifier(name) == sql
 
 
 @pytest.mark.parametrize(

@@ -9,8 +9,8 @@ from msgspec import Struct
 
 from pgdiagnosis.care import Advice
 from pgdiagnosis.causes import Fix
-from pgdiagnosis.sql_text import identifier, qualified
 from pgdiagnosis.units import counted
+from pgjobs.sql_quoting import qualified, readable_identifier
 
 LARGE = 10_000
 """Rows without an index from which a check takes more than a millisecond."""
@@ -81,10 +81,10 @@ def on_foreign_keys(database: str, keys: Iterable[ForeignKey]) -> Iterator[Advic
             continue
         planned.update((table, frozenset(key.columns[: last + 1])) for last in range(len(key.columns)))
         sentence = (
-            f"The foreign key {identifier(key.name)} has no usable index. Deleting one row of "
+            f"The foreign key {readable_identifier(key.name)} has no usable index. Deleting one row of "
             f"{qualified(key.target_schema, key.target)} reads {counted(key.rows, 'row')} of {table}."
         )
-        index = f"ON {table} ({', '.join(map(identifier, key.columns))})"
+        index = f"ON {table} ({', '.join(map(readable_identifier, key.columns))})"
         if key.partitioned:
             note = "blocks writes while it runs, unless you first create this index CONCURRENTLY on each partition"
             yield Advice("indexes", sentence, Fix(f"CREATE INDEX {index}", note, database))

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from pgdiagnosis.care import Advice
 from pgdiagnosis.causes import Fix
 from pgdiagnosis.dangers.sequence_queries import Column, Limit, Source
-from pgdiagnosis.sql_text import identifier, qualified
 from pgdiagnosis.units import size
+from pgjobs.sql_quoting import qualified, readable_identifier
 
 NAMED = 3
 """Objects that a note names. The others are counted."""
@@ -26,9 +26,13 @@ def on_sequences(database: str, sources: Iterable[Source]) -> Iterator[Advice]:
 
 def _sentence(source: Source, limit: Limit) -> str:
     name = qualified(source.schema, source.name)
-    state = f"The sequence {name} is at" if source.key is None else f"The key {name}.{identifier(source.key)} is near"
+    state = (
+        f"The sequence {name} is at"
+        if source.key is None
+        else f"The key {name}.{readable_identifier(source.key)} is near"
+    )
     if limit.column:
-        what = f"the {limit.column.type} column {_table(limit.column)}.{identifier(limit.column.name)}"
+        what = f"the {limit.column.type} column {_table(limit.column)}.{readable_identifier(limit.column.name)}"
     else:
         what = f"its type {limit.base}" if limit.kind == "type" else "its range"
     used = f"has used {int(limit.used * 1000) / 10:g}% of {what}"
@@ -42,7 +46,7 @@ def _fix(database: str, source: Source, limits: Sequence[Limit]) -> Fix:
     for limit in limits:
         if limit.column:
             wider = "numeric(19)" if limit.base == "numeric" else "bigint"
-            changes[_table(limit.column)].append(f"ALTER COLUMN {identifier(limit.column.name)} TYPE {wider}")
+            changes[_table(limit.column)].append(f"ALTER COLUMN {readable_identifier(limit.column.name)} TYPE {wider}")
     statements = [f"ALTER TABLE {table} {', '.join(parts)}" for table, parts in changes.items()]
     options = {"type": "AS bigint", "bound": "NO MINVALUE" if source.descends else "NO MAXVALUE"}
     if own := [option for kind, option in options.items() if any(limit.kind == kind for limit in limits)]:

@@ -13,8 +13,8 @@ from pgdiagnosis.indexes import ONLINE, Index, Proposal, column_of, proposal
 from pgdiagnosis.plans import LARGE, MOST_NODES, Table
 from pgdiagnosis.rules.storage import floods_wal
 from pgdiagnosis.rules.suspects import Suspect
-from pgdiagnosis.sql_text import identifier, qualified
 from pgdiagnosis.units import counted, number, size
+from pgjobs.sql_quoting import qualified, readable_identifier
 
 BLOCK = 8192
 _OFFSET = re.compile(r"\bOFFSET\b", re.IGNORECASE)
@@ -49,7 +49,7 @@ def _recreation(table: Table, previous: Table, index: str) -> str:
     if (definition := previous.definitions.get(index, "")) and definition.isprintable():
         return definition.replace(" INDEX ", " INDEX CONCURRENTLY ", 1)
     keys = previous.indexes[index]
-    return Index(tuple(map(identifier, keys)), ("",) * len(keys)).on(table.sql)
+    return Index(tuple(map(readable_identifier, keys)), ("",) * len(keys)).on(table.sql)
 
 
 def hidden_column(suspect: Suspect) -> Cause | None:

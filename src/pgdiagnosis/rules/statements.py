@@ -14,8 +14,8 @@ from pgdiagnosis.plans import LARGE, Plan, Table
 from pgdiagnosis.rules import reads, vacuum
 from pgdiagnosis.rules.comparison import MUCH
 from pgdiagnosis.rules.suspects import WASTE, Suspect
-from pgdiagnosis.sql_text import identifier
 from pgdiagnosis.units import counted, duration, number, percent, size
+from pgjobs.sql_quoting import readable_identifier
 
 WARMING_UP = 1800
 """Seconds after a start in which reads from disk are blamed on the cache."""
@@ -62,7 +62,7 @@ def _reversal(suspect: Suspect, setting: str) -> tuple[Fix, ...]:
 def _for_role(suspect: Suspect, assignment: str) -> Fix:
     if not suspect.work.role:
         return Fix("", f"SET {assignment} for this statement")
-    return suspect.sql(f"ALTER ROLE {identifier(suspect.work.role)} SET {assignment}", _NEW_SESSIONS)
+    return suspect.sql(f"ALTER ROLE {readable_identifier(suspect.work.role)} SET {assignment}", _NEW_SESSIONS)
 
 
 def _temporary_files(suspect: Suspect) -> Cause | None:
@@ -230,7 +230,7 @@ def _changed_plan(suspect: Suspect) -> Cause | None:
         advice = Fix("", "compare both plans with the recent changes of its tables, views and policies")
         return suspect.cause(Kind.CHANGED_PLAN, title, "it has a new plan", advice)
     columns = dict.fromkeys(column for scan in plan.scans if plan.table(scan) == table for column in scan.columns)
-    targets = ", ".join(f"ALTER {identifier(column)} SET STATISTICS 1000" for column in columns)
+    targets = ", ".join(f"ALTER {readable_identifier(column)} SET STATISTICS 1000" for column in columns)
     finer = [suspect.sql(f"ALTER TABLE {table.sql} {targets}", "makes ANALYZE read a larger sample")] if targets else []
     analyze = suspect.sql(f"ANALYZE {table.sql}", "updates the planner's statistics")
     cause = suspect.cause(Kind.CHANGED_PLAN, title, "it has a new plan", *finer, analyze)

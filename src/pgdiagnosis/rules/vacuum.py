@@ -11,8 +11,8 @@ from pgdiagnosis.rules.locks import END_PREPARED, terminate
 from pgdiagnosis.rules.reads import BLOCK
 from pgdiagnosis.rules.storage import floods_wal
 from pgdiagnosis.rules.suspects import Suspect
-from pgdiagnosis.sql_text import qualified
 from pgdiagnosis.units import duration, number, size
+from pgjobs.sql_quoting import qualified
 
 OLD_TRANSACTION = 10
 OLD_FEEDBACK = 1000

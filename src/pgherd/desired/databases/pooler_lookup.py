@@ -21,6 +21,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.poolers.settings import pooler_user, poolers
 from pgherd.errors import Fault
+from pgjobs.sql_quoting import readable_literal
 
 FUNCTION = "user_lookup"
 SIGNATURE = "i_username text, OUT uname text, OUT phash text -> record"
@@ -61,5 +62,5 @@ def desired_lookup(ctx: Context) -> DesiredLookup | Fault | None:
 
 def _source(withheld: Sequence[str]) -> str:
     """Withhold the passwords of roles that need a certificate, like expired ones."""
-    names = ", ".join("'{}'".format(name.replace("'", "''")) for name in withheld)
+    names = ", ".join(map(readable_literal, withheld))
     return f"{SOURCE}   AND s.usename NOT IN ({names})\n" if names else SOURCE

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgdiagnosis.sql_text import identifier
 from pgherd.desired.tenants.offer import Offer
 from pgherd.facts.ownership import OtherOwner, OwnedRole, Ownership, RoleGrant
+from pgjobs.sql_quoting import readable_identifier
 
 _LONGEST_SQL = 600
 """Characters. The status shortens long messages, which must not cut a statement."""
@@ -31,7 +31,7 @@ def obstacle_to_hand_over(offer: Offer, ownership: Ownership, database: str) -> 
         return problem, f"{offer.its_owner} must change that, or spec.tenants.assign"
 
     others = ownership.databases[database].other_owners
-    flags = [f"ALTER ROLE {identifier(owner)} NO{flag};" for flag in role.powers]
+    flags = [f"ALTER ROLE {readable_identifier(owner)} NO{flag};" for flag in role.powers]
     grants = (*_members(offer, role), *role.groups)
     return problem, _fix(offer, database, [*_reassignments(owner, others), *flags, *map(_revocation, grants)])
 
@@ -58,14 +58,14 @@ def _reassignments(owner: str, others: tuple[OtherOwner, ...]) -> Iterator[str]:
     ``REASSIGN OWNED`` also takes the role's own databases, so they are given back.
     """
     for other in others:
-        role = identifier(other.role)
-        returns = (f" ALTER DATABASE {identifier(name)} OWNER TO {role};" for name in other.databases)
-        yield f"REASSIGN OWNED BY {role} TO {identifier(owner)};{''.join(returns)}"
+        role = readable_identifier(other.role)
+        returns = (f" ALTER DATABASE {readable_identifier(name)} OWNER TO {role};" for name in other.databases)
+        yield f"REASSIGN OWNED BY {role} TO {readable_identifier(owner)};{''.join(returns)}"
 
 
 def _revocation(grant: RoleGrant) -> str:
-    grantor = f" GRANTED BY {identifier(grant.grantor)}" if grant.grantor else ""
-    return f"REVOKE {identifier(grant.group)} FROM {identifier(grant.member)}{grantor};"
+    grantor = f" GRANTED BY {readable_identifier(grant.grantor)}" if grant.grantor else ""
+    return f"REVOKE {readable_identifier(grant.group)} FROM {readable_identifier(grant.member)}{grantor};"
 
 
 def _fix(offer: Offer, database: str, statements: list[str]) -> str:

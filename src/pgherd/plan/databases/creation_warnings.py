@@ -6,7 +6,6 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import asdict
 
-from pgdiagnosis.sql_text import identifier
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.databases.databases import locale_of
@@ -14,6 +13,7 @@ from pgherd.errors import Fault
 from pgherd.facts.contents import Contents
 from pgherd.facts.observed import Observed
 from pgherd.fields.paths import path_of
+from pgjobs.sql_quoting import readable_identifier
 
 
 def creation_warnings(observed: Observed, ctx: Context) -> Iterator[FieldWarning]:
@@ -47,7 +47,7 @@ def _updates(observed: Observed, database: str, extensions: Iterable[str]) -> It
         installed = contents.schemas.extensions.get(name)
         if installed and installed.available not in ("", installed.version):
             problem = f"{name} has version {installed.version}, and the server offers {installed.available}"
-            fix = f"if the application supports that, run ALTER EXTENSION {identifier(name)} UPDATE"
+            fix = f"if the application supports that, run ALTER EXTENSION {readable_identifier(name)} UPDATE"
             yield FieldWarning("ExtensionOutdated", Fault(path, problem, fix))
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgdiagnosis.sql_text import identifier
 from pgherd.desired.advice.parameters import OFF, ON
 from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import default_database
@@ -29,6 +28,7 @@ from pgherd.facts.catalogs import (
 from pgherd.plan.databases.earlier_logins import logins_of_roles
 from pgherd.plan.databases.login_limits import lockouts
 from pgherd.plan.databases.search_paths import path_differences
+from pgjobs.sql_quoting import readable_identifier
 
 READ_ONLY = "default_transaction_read_only"
 
@@ -46,7 +46,7 @@ def catalog_differences(ctx: Context, catalogs: Catalogs) -> Iterator[str]:
             yield from _login(role, existing, catalogs)
     for role, login in logins_of_roles(ctx, roles, catalogs):
         if "LOGIN" in login.flags - role.flags:
-            fix = f"ALTER ROLE {identifier(login.name)} NOLOGIN"
+            fix = f"ALTER ROLE {readable_identifier(login.name)} NOLOGIN"
             yield f"role {role.name} has NOLOGIN in the manifest, but {login.name} logs in for it. To fix: {fix}"
     yield from path_differences(ctx, roles, catalogs)
     for name in owners:
@@ -64,7 +64,7 @@ def _flags(role: DesiredRole, existing: RoleFacts) -> Iterator[str]:
     if not extra:
         return
     opposites = [_opposite(flag) for flag in extra]
-    fix = f"ALTER ROLE {identifier(role.name)} {' '.join(opposites)}"
+    fix = f"ALTER ROLE {readable_identifier(role.name)} {' '.join(opposites)}"
     if role.origin is RoleOrigin.MANIFEST and "LOGIN" not in extra:
         fix = f"add {', '.join(opposites).lower()} to spec.users.{role.like or role.name}"
     yield f"role {role.name} has {', '.join(extra)}, which the manifest does not give it. To fix: {fix}"
@@ -80,7 +80,7 @@ def _groups(role: DesiredRole, existing: RoleFacts, roles: DesiredRoles, catalog
     for group in (membership.group for membership in existing.member_of):
         is_desired = group in role.member_of or (group in roles.roles and roles.roles[group].admin == role.name)
         if group in catalogs.powerful_roles and not is_desired:
-            fix = f"REVOKE {identifier(group)} FROM {identifier(role.name)}"
+            fix = f"REVOKE {readable_identifier(group)} FROM {readable_identifier(role.name)}"
             yield f"role {role.name} can gain a superuser's rights as a member of {group}. To fix: {fix}"
 
 
@@ -99,12 +99,12 @@ def _login(role: DesiredRole, existing: RoleFacts, catalogs: Catalogs) -> Iterat
         return
     copied = lockouts(catalogs.roles[role.like]) if role.like in catalogs.roles else {}
     for cause, clause in lockouts(existing).items():
-        fix = f"ALTER ROLE {identifier(role.like if cause in copied else role.name)} {clause}"
+        fix = f"ALTER ROLE {readable_identifier(role.like if cause in copied else role.name)} {clause}"
         yield f"role {role.name} cannot log in with its Secret: {cause}. To fix: {fix}"
 
 
 def _closed(database: DatabaseFacts) -> Iterator[str]:
-    problem, name = f"database {database.name} accepts no connections", identifier(database.name)
+    problem, name = f"database {database.name} accepts no connections", readable_identifier(database.name)
     if database.connection_limit == INVALID_DATABASE:
         fix = f"DROP DATABASE {name}, after which pgherd creates an empty one. For its data, run pgherd recover"
         yield f"{problem}: it is invalid after an interrupted DROP DATABASE. To fix: {fix}"
@@ -124,7 +124,7 @@ def _connect_privileges(ctx: Context, owners: dict[str, str], catalogs: Catalogs
     for role, database in sorted(needed & catalogs.may_not_connect):
         if role in catalogs.tenants or database in catalogs.tenant_databases:
             continue
-        fix = f"GRANT CONNECT ON DATABASE {identifier(database)} TO {identifier(role)}"
+        fix = f"GRANT CONNECT ON DATABASE {readable_identifier(database)} TO {readable_identifier(role)}"
         yield f"role {role} may not connect to database {database}. To fix: {fix}"
 
 
@@ -162,10 +162,10 @@ def _scope(override: Override) -> tuple[str, str]:
     """Return whom the setting applies to, and the statement that removes it."""
     role, database, reset = override.role, override.database, f"RESET {override.name}"
     if role and database:
-        statement = f"ALTER ROLE {identifier(role)} IN DATABASE {identifier(database)} {reset}"
+        statement = f"ALTER ROLE {readable_identifier(role)} IN DATABASE {readable_identifier(database)} {reset}"
         return f"role {role} in database {database}", statement
     if database:
-        return f"database {database}", f"ALTER DATABASE {identifier(database)} {reset}"
+        return f"database {database}", f"ALTER DATABASE {readable_identifier(database)} {reset}"
     if role:
-        return f"role {role}", f"ALTER ROLE {identifier(role)} {reset}"
+        return f"role {role}", f"ALTER ROLE {readable_identifier(role)} {reset}"
     return "every role", f"ALTER ROLE ALL {reset}"

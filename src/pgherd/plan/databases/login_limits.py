@@ -10,10 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgdiagnosis.sql_text import identifier
 from pgherd.desired.databases.roles import COPIED_LIMITS
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.plan.databases.sql_steps import CopyLimits
+from pgjobs.sql_quoting import readable_identifier
 
 
 def limit_changes(name: str, role: str, catalogs: Catalogs, *, is_new: bool = False) -> Iterator[CopyLimits]:
@@ -58,5 +58,5 @@ def new_lockout(name: str, role: str, catalogs: Catalogs | None) -> str:
     if not limits or lockouts(catalogs.roles[name]):
         return ""
     problem = f"a new login would be refused like role {role}: {' and '.join(limits)}"
-    fix = f"ALTER ROLE {identifier(role)} PASSWORD NULL {' '.join(limits.values())}"
+    fix = f"ALTER ROLE {readable_identifier(role)} PASSWORD NULL {' '.join(limits.values())}"
     return f"{problem}. To fix: {fix}"

@@ -13,11 +13,11 @@ from __future__ import annotations
 
 from dataclasses import asdict, dataclass, field
 
-from pgdiagnosis.sql_text import identifier
 from pgherd.desired.databases.pooler_lookup import SOURCE
 from pgherd.facts.catalogs import DatabaseLocale
 from pgherd.facts.secret import Secret
 from pgherd.plan.steps import Impact, Step
+from pgjobs.sql_quoting import readable_identifier
 
 
 def role_subject(name: str) -> str:
@@ -329,7 +329,7 @@ class AlterDatabaseOwner(DatabaseStep):
         change = f"make {self.owner} the owner of {self.subject}"
         if not self.previous:
             return change
-        statement = f"REASSIGN OWNED BY {identifier(self.previous)} TO {identifier(self.owner)}"
+        statement = f"REASSIGN OWNED BY {readable_identifier(self.previous)} TO {readable_identifier(self.owner)}"
         return f"{change}; {self.previous} keeps its tables until you run there: {statement}"
 
 
