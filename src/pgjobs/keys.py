@@ -1,6 +1,6 @@
 """All labels and annotations of pgherd: their keys, the objects that carry them, their writers and their purpose.
 
-Each name is a plain string. A released key never changes, because it is stored in clusters, and operators and pods of
+Each name is a plain string. A published key never changes, because it is stored in clusters, and operators and pods of
 different releases read it. ``docs/reference/labels-and-annotations.md`` is generated from :data:`DECLARATIONS`. A test
 fails if another module spells a key.
 """
@@ -450,7 +450,7 @@ LAST_RESTORE = _annotation(
     "Changes when a restored lock is deleted. Data from before that must be compared before it leads.",
 )
 
-# Findings of a primary
+# Faults that a primary reports
 
 MISSING_FILES = _annotation(
     "pgherd.io/missing-files",

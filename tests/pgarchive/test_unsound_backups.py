@@ -13,7 +13,7 @@ from pgarchive.archive import backups, read_contents
 from pgarchive.commands.backups import describe
 from pgarchive.sentinel import Backup
 from pgarchive.verify import problems
-from pgherd.cli.backups import remarks
+from pgherd.cli.backups import backup_notes
 from tests.pgarchive.databases import Source, source
 
 pytestmark = [pytest.mark.system, pytest.mark.usefixtures("current_17")]
@@ -56,7 +56,7 @@ def test_corrupt_pages_are_named_and_carry_no_increment(major: int) -> None:
     assert (first.corrupt_pages, bool(first.parent)) == ((f"block 3 of {file}",), major >= 17)
     assert (second.corrupt_pages, second.parent) == ((f"block 3 of {file}", f"block 5 of {file}"), None)
     assert third.corrupt_pages == (*second.corrupt_pages, f"block 6 of {file}")
-    assert remarks([describe(first)]) == [f"{first.name} has corrupt pages: block 3 of {file}"]
+    assert backup_notes([describe(first)]) == [f"{first.name} has corrupt pages: block 3 of {file}"]
 
 
 def test_the_check_agrees_with_pg_checksums_in_each_file_of_a_relation() -> None:

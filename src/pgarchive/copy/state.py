@@ -41,7 +41,7 @@ class State:
         self.inventory = self._directory / "inventory.json"
         """Has the copy's newest chain, as the last complete comparison saw it."""
         self._running = self._directory / "comparing"
-        self._until, self._findings = self._directory / "until", self._directory / "findings.json"
+        self._until, self._contents = self._directory / "until", self._directory / "findings.json"
 
     def lead(self) -> None:
         if not self.leading.exists():
@@ -76,13 +76,13 @@ class State:
     def until(self) -> float | None:
         return float(text) if (text := _read(self._until)) else None
 
-    def note_findings(self, findings: Mapping[str, Any]) -> None:
+    def note_contents(self, contents: Mapping[str, Any]) -> None:
         """Record what the copy can restore."""
-        self._write(self._findings, json.dumps(findings))
+        self._write(self._contents, json.dumps(contents))
 
     def note_progress(self) -> None:
         with suppress(OSError):
-            os.utime(self._findings)
+            os.utime(self._contents)
 
     def note_problem(self, worker: str, problem: str) -> bool:
         """Record why a worker fails, or '' once it works. Return True if that is a change between the two.
@@ -112,17 +112,17 @@ class State:
         ``late``, ``problem``
             true if the WAL or the comparison is late enough for a warning; the present error
         ``since``, ``gaps``, ``broken``
-            the findings
+            what the copy can restore
         """
         if not self.leading.exists():
             return {"leads": False}
-        until, facts = self.until, json.loads(_read(self._findings) or "{}")
+        until, facts = self.until, json.loads(_read(self._contents) or "{}")
         lag = time.time() - until if until else _age(self.leading)
         if until and lag < USUAL_LAG:
             facts["within"] = USUAL_LAG
         elif until:
             facts["behind"] = datetime.fromtimestamp(until, UTC).strftime(_TIME)
-        is_overdue = min(_age(self._findings), _age(self.leading)) > OVERDUE
+        is_overdue = min(_age(self._contents), _age(self.leading)) > OVERDUE
         is_failing = LATE < _age(self._directory / f"{COMPARISON}-failing") < float("inf")
         facts["late"] = lag > LATE or is_failing or is_overdue
         problems = [*map(self.problem, (HEARTBEAT, FOLLOWER, COMPARISON)), NOT_COMPARED if is_overdue else ""]

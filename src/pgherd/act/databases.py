@@ -34,7 +34,7 @@ class SqlRun:
     time_slice: TimeSlice = field(default_factory=TimeSlice)
 
     async def run(self, steps: Sequence[SqlStep]) -> tuple[Failure | LeftOut, ...]:
-        """Run the steps of one section; returns those that were not carried out. Raises only Fenced."""
+        """Run the steps of one section; returns those that were not carried out. Raises only NotLeading."""
         undone: list[Failure | LeftOut] = []
         for database, group in groupby(steps, key=lambda step: step.inside):
             inside = tuple(group)

@@ -120,8 +120,8 @@ def _print_copy(copy: ArchiveContent | PgherdError) -> None:
         output.say("copy: nothing can be restored yet")
     if proved := [backup for backup in copy.backups if backup.get("proof") and not backup["proof"]["problem"]]:
         output.say(f"copy: {proved[-1]['name']} was verified at {_proof(proved[-1]['proof'])}")
-    for remark in remarks([{**backup, "noIncrement": ""} for backup in copy.backups]):
-        output.say(f"copy: {remark}")
+    for note in backup_notes([{**backup, "noIncrement": ""} for backup in copy.backups]):
+        output.say(f"copy: {note}")
 
 
 def _is_recovering(resource: Object, content: ArchiveContent) -> bool:
@@ -260,8 +260,8 @@ def _print(content: ArchiveContent, conditions: Mapping[str, Object]) -> None:
             ["FINISHED (UTC)", "KIND", "STORED", "DATA", "VERIFIED", "NAME"], rows, optional=("DATA", "STORED")
         )
         output.say()
-    for remark in remarks(content.backups):
-        output.say(remark)
+    for note in backup_notes(content.backups):
+        output.say(note)
     output_windows(content, conditions)
 
 
@@ -296,7 +296,7 @@ def _range(window: Window) -> str:
     return f"any point in time from {start} to {end} UTC"
 
 
-def remarks(backups: Sequence[Mapping[str, Any]]) -> list[str]:
+def backup_notes(backups: Sequence[Mapping[str, Any]]) -> list[str]:
     """Warnings about the latest backups."""
     bad = [backup for backup in backups if (backup.get("proof") or {}).get("problem")][-1:]
     full = [backup for backup in backups[-1:] if backup.get("noIncrement")]

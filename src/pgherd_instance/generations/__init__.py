@@ -6,5 +6,5 @@
 * :mod:`fallback` and :mod:`second_copy` keep a replica's old data while only the leader has the new data.
   :mod:`stranded` reports a member whose leader is gone.
 * :mod:`deletion` guards and logs the deletion of a generation.
-* :mod:`released` translates all this from and to the files of pods of earlier versions.
+* :mod:`earlier_files` translates all this from and to the files of earlier versions.
 """

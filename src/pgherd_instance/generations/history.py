@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.history import Generation, History, SwitchKind
-from pgherd_instance.generations import released
+from pgherd_instance.generations import earlier_files
 from pgherd_instance.postgres.data_directory import stored_identifier
 from pgherd_instance.system.volume import HISTORY, major_of
 from pgherd_instance.system.whole_files import write_durably
@@ -55,7 +55,7 @@ class Record:
                 history, document = History.from_json(text), json.loads(text)
         except ValueError as error:
             logger.warning("%s is damaged, so the earlier switches of this data are unknown: %s", HISTORY, error)
-        fields = released.record_fields(read_file, {key: document[key] for key in _KEYS if key in document})
+        fields = earlier_files.record_fields(read_file, {key: document[key] for key in _KEYS if key in document})
         return cls(history, tuple(dict.fromkeys(fields.pop("identifiers", ()))), **fields)
 
     @classmethod
@@ -68,9 +68,9 @@ class Record:
         document = {**self.history.document, **{key: getattr(self, key) for key in _KEYS}}
         write_durably(data / HISTORY, json.dumps(document))
         if self.has_unique_rows:
-            released.write_files(data, self.identifiers, self.replaces, self.target_time)
+            earlier_files.write_files(data, self.identifiers, self.replaces, self.target_time)
         else:
-            released.delete_identifiers(data)
+            earlier_files.delete_identifiers(data)
 
 
 def read(data: Path) -> History:
@@ -81,7 +81,7 @@ def read(data: Path) -> History:
 def begin(data: Path) -> None:
     """Give the first data of a cluster its record. That of a clone or a standby cluster replaces its source's."""
     generation = Generation(str(stored_identifier(data)), int(major_of(data)))
-    released.delete_files(data)
+    earlier_files.delete_files(data)
     Record(History.begin(generation, datetime.now(UTC)), (generation.identifier,)).write(data)
 
 

@@ -11,7 +11,7 @@ from enum import StrEnum
 from pathlib import Path
 
 from pgarchive.durability import sync
-from pgherd_instance.generations import released
+from pgherd_instance.generations import earlier_files
 from pgherd_instance.generations.deletion import Cause, delete_generation
 from pgherd_instance.system.volume import VolumeLayout
 from pgherd_instance.system.whole_files import write_durably
@@ -98,7 +98,7 @@ class Journal:
 def read(layout: VolumeLayout) -> Journal | None:
     """Return the journal, or None if this member never took part in a switch."""
     try:
-        written = released.journal_fields(json.loads(_file(layout).read_text()))
+        written = earlier_files.journal_fields(json.loads(_file(layout).read_text()))
     except OSError:
         return None
     lists = {name: tuple(written[name]) for name in ("identifiers", "folders")}
@@ -113,7 +113,7 @@ def unfinished(layout: VolumeLayout) -> Journal | None:
 
 def write(layout: VolumeLayout, journal: Journal) -> Journal:
     """Write the journal durably."""
-    write_durably(_file(layout), json.dumps(released.journal_document(asdict(journal))))
+    write_durably(_file(layout), json.dumps(earlier_files.journal_document(asdict(journal))))
     return journal
 
 

@@ -8,7 +8,7 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 from pgarchive.history import Generation, History, SwitchKind
-from pgherd.cli.backups import remarks
+from pgherd.cli.backups import backup_notes
 from pgherd.cli.restore_in_place import require_current_version
 from pgherd.client.queries import conninfo
 from pgherd.client.recovery.archive import ArchiveContent, Window, as_windows, locate_archive
@@ -247,8 +247,8 @@ def test_a_database_name_cannot_redirect_the_connection(name: str) -> None:
 
 def test_only_the_newest_backup_explains_why_it_is_full() -> None:
     old = {"name": "base_1", "noIncrement": "summarize_wal is off"}
-    assert remarks([old, {"name": "base_2", "noIncrement": ""}]) == []
-    assert remarks([{"name": "base_0"}, old]) == [
+    assert backup_notes([old, {"name": "base_2", "noIncrement": ""}]) == []
+    assert backup_notes([{"name": "base_0"}, old]) == [
         "base_1 is a full backup, because an incremental one was not possible: summarize_wal is off"
     ]
 

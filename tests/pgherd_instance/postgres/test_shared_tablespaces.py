@@ -13,7 +13,7 @@ import pytest
 
 from pgarchive.archive import backups, open_archive
 from pgarchive.commands.backups import described
-from pgherd.cli.backups import remarks
+from pgherd.cli.backups import backup_notes
 from tests.pgherd_instance.jobs.restore.restores import archived, restore_to, spoiled
 from tests.pgherd_instance.jobs.upgrade.upgrades import LOGICAL, archives, cluster, upgrade
 from tests.pgherd_instance.pods import Pod, Pods, wait
@@ -55,7 +55,7 @@ def test_a_proof_needs_a_backup_that_has_the_tablespace(pods: Pods) -> None:
 
     prove(pod)
     assert files(location) == live
-    assert "was not tested: a tablespace was created after" in " ".join(remarks(described(archive)))
+    assert "was not tested: a tablespace was created after" in " ".join(backup_notes(described(archive)))
 
     pod.run(pod.sandbox.python, "-m", "pgherd_instance", "request-backup", "with-the-tablespace")
     wait("there is a second backup", lambda: len(backups(archive)) == 2, pod)

@@ -60,5 +60,5 @@ EDITIONS = (
     },
     RECOMMENDED,
 )
-"""Keys that were released together. A new key needs a new edition, or updating the operator would change Secrets."""
+"""Keys that were published together. A new key needs a new edition, or updating the operator would change Secrets."""
 VARIANTS = {key: variant for edition in EDITIONS for key, variant in edition.items()}

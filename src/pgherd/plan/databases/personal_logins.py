@@ -24,8 +24,8 @@ def plan_personal_logins(cluster: Cluster) -> Iterator[Step]:
     newest = {pending.user: pending for pending in in_order}
     for pending in cluster.observed.logins:
         until = _until(pending)
-        if objection := _objection(cluster, pending, until):
-            yield _answer(cluster, pending, "Denied", objection)
+        if obstacle := _obstacle(cluster, pending, until):
+            yield _answer(cluster, pending, "Denied", obstacle)
         elif newest[pending.user] is not pending:
             yield _answer(cluster, pending, "Denied", "superseded by a newer request from the same user")
         elif isinstance(cluster.observed.catalogs, Catalogs):
@@ -50,7 +50,7 @@ def _next(cluster: Cluster, pending: PendingLogin, until: datetime, catalogs: Ca
     )
 
 
-def _objection(cluster: Cluster, pending: PendingLogin, until: datetime) -> str:
+def _obstacle(cluster: Cluster, pending: PendingLogin, until: datetime) -> str:
     if not pending.allowed:
         key = cluster.observed.key
         return f"{pending.user} may not create postgresqls/login for {key}; a Role has to allow it"

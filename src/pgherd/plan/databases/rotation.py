@@ -60,12 +60,12 @@ def plan_rotation(cluster: Cluster) -> Iterator[Step | Blocked]:
         if credential.next_login is not None:
             if credential.next_login.username in ready:
                 yield _publish(cluster, secret, credential.next_login)
-        elif objection := controller_objection(cluster, secret):
+        elif obstacle := controller_obstacle(cluster, secret):
             if secret.role in listed:
                 fix = "remove the role from the manifest's rotation lists"
-                yield Blocked(f"rotate role/{secret.role}", f"{objection}, and {fix}")
+                yield Blocked(f"rotate role/{secret.role}", f"{obstacle}, and {fix}")
         elif reason := _due(cluster, secret, credential):
-            yield tenant_objection(cluster, secret) or draw_login(cluster, secret, credential, reason)
+            yield tenant_obstacle(cluster, secret) or draw_login(cluster, secret, credential, reason)
         else:
             yield from _set_date(cluster, secret, credential)
 
@@ -76,7 +76,7 @@ def can_rotate(cluster: Cluster) -> bool:
     return access and not cluster.context.is_standby and leader is not None and leader.is_healthy
 
 
-def controller_objection(cluster: Cluster, secret: RoleSecret) -> str:
+def controller_obstacle(cluster: Cluster, secret: RoleSecret) -> str:
     """Return why no rotation may begin if the password has another source, which would restore its own."""
     if source := password_sources(cluster.context).get(secret.role):
         return f"the password of {secret.role} comes from Secret {source.name}; change it there"
@@ -84,7 +84,7 @@ def controller_objection(cluster: Cluster, secret: RoleSecret) -> str:
     return f"{controller} controls the Secret of {secret.role}; change the password there" if controller else ""
 
 
-def tenant_objection(cluster: Cluster, secret: RoleSecret) -> Blocked | None:
+def tenant_obstacle(cluster: Cluster, secret: RoleSecret) -> Blocked | None:
     """Return why no rotation may begin or end if the role is a tenant's login."""
     catalogs = _newest_catalogs(cluster)
     record = catalogs.tenants.get(secret.role) if catalogs is not None else None

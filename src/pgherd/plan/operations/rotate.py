@@ -12,7 +12,7 @@ from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.tenants import tenant_with
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.databases.rotation import can_rotate, controller_objection, draw_login, tenant_objection
+from pgherd.plan.databases.rotation import can_rotate, controller_obstacle, draw_login, tenant_obstacle
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
@@ -63,8 +63,8 @@ def _scheduled(cluster: Cluster) -> list[RoleSecret]:
 
 def _left_to_tenants(cluster: Cluster) -> list[str]:
     """Return a sentence for each role that has rotation enabled, but is a tenant's login."""
-    objections = ((secret.role, tenant_objection(cluster, secret)) for secret in _scheduled(cluster))
-    return [f"Skipped {role}: {held.because}" for role, held in objections if held]
+    obstacles = ((secret.role, tenant_obstacle(cluster, secret)) for secret in _scheduled(cluster))
+    return [f"Skipped {role}: {held.because}" for role, held in obstacles if held]
 
 
 def _meant(cluster: Cluster, name: str) -> list[RoleSecret] | str:
@@ -72,7 +72,7 @@ def _meant(cluster: Cluster, name: str) -> list[RoleSecret] | str:
     if cluster.context.is_standby:
         return "a standby cluster has the roles and passwords of its source; rotate them there"
     if not name:
-        secrets = [secret for secret in _scheduled(cluster) if not _objection(cluster, secret)]
+        secrets = [secret for secret in _scheduled(cluster) if not _obstacle(cluster, secret)]
         skipped = ". ".join(_left_to_tenants(cluster))
         return secrets or skipped or "no role of this cluster has rotation enabled; specify a role"
     secret = next((secret for secret in cluster.role_secrets if secret.role == name), None)
@@ -81,13 +81,13 @@ def _meant(cluster: Cluster, name: str) -> list[RoleSecret] | str:
         return f"{tenant.ownership}. To fix: {fix}"
     if secret is None:
         return f"there is no role {name} with a Secret"
-    return _objection(cluster, secret) or [secret]
+    return _obstacle(cluster, secret) or [secret]
 
 
-def _objection(cluster: Cluster, secret: RoleSecret) -> str:
+def _obstacle(cluster: Cluster, secret: RoleSecret) -> str:
     """Why the role cannot rotate; empty when it can."""
     role, credential = cluster.roles.roles.get(secret.role), cluster.context.credentials.get(secret.role)
-    if held := tenant_objection(cluster, secret):
+    if held := tenant_obstacle(cluster, secret):
         return held.because
     if secret.origin is RoleOrigin.INFRASTRUCTURE:
         return f"the password of {secret.role} comes from the Secret that the configuration names; change it there"
@@ -95,4 +95,4 @@ def _objection(cluster: Cluster, secret: RoleSecret) -> str:
         return f"{secret.role} does not log in according to the manifest"
     if credential is None or not credential.stored:
         return f"the Secret of {secret.role} cannot be used"
-    return controller_objection(cluster, secret)
+    return controller_obstacle(cluster, secret)

@@ -187,13 +187,13 @@ def record_check(data: Path, check: Check) -> None:
 
 
 def _dated(check: Check, previous: dict[str, Any]) -> dict[str, Any]:
-    present = findings(check.contents, check.broken)
+    present = summary_of(check.contents, check.broken)
     earlier = {key: value for key, value in previous.items() if key not in _OUTCOME}
     is_unchanged = present == {key: value for key, value in earlier.items() if key != "found"}
     return earlier if is_unchanged else {**present, "found": check.began.strftime(_TIME)}
 
 
-def findings(contents: Contents, broken: str) -> dict[str, Any]:
+def summary_of(contents: Contents, broken: str) -> dict[str, Any]:
     """Return the facts about surveyed contents."""
     possible = all_windows(contents)
     facts: dict[str, Any] = {"broken": broken} if broken else {}

@@ -116,10 +116,10 @@ def _other_versions(variables: Mapping[str, str], of_copy: Mapping[str, str]) ->
 def _record(state: State, copy: Archive, contents: Contents) -> None:
     """A copy that has lost all its backups must not look like one that gets its first."""
     is_emptied = not contents.backups and inventory.read_file(state.inventory, copy.store)
-    state.note_findings(findings(contents) or ({"broken": EMPTIED} if is_emptied else {}))
+    state.note_contents(summary_of(contents) or ({"broken": EMPTIED} if is_emptied else {}))
 
 
-def findings(contents: Contents) -> dict[str, Any]:
+def summary_of(contents: Contents) -> dict[str, Any]:
     """Return ``since``, ``gaps`` and ``broken`` as :mod:`archive_status` describes them, for a surveyed copy.
 
     There are none until the copy has a backup of the present data.
@@ -132,5 +132,5 @@ def findings(contents: Contents) -> dict[str, Any]:
     else:
         # The first archive reports corrupt pages.
         broken = "" if newest.corrupt_pages else contents.corruption_of(newest)
-    facts = archive_status.findings(contents, broken)
+    facts = archive_status.summary_of(contents, broken)
     return {key: facts[key] for key in ("since", "gaps", "broken") if key in facts}

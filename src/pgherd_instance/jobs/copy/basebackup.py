@@ -48,7 +48,7 @@ def main(arguments: Sequence[str]) -> int:
     options, _ = parser.parse_known_args(arguments)
     older_server.check_writer(connection.programs(), source_version(options.connstring))
     with copy_progress.reporting(options.datadir, "copying the leader"):
-        space.await_for(options.datadir, source_size(options.connstring))
+        space.await_space(options.datadir, source_size(options.connstring))
         is_copied = _copy_changed_pages(options.datadir, options.connstring, options.retries)
         if not (is_copied or copy(new_data.staging(options.datadir), options.connstring, options.retries)):
             return 1

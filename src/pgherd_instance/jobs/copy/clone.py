@@ -60,7 +60,7 @@ def from_primary(arguments: Sequence[str]) -> int:
         copy.require(str(source.major))
         older_server.check_writer(connection.programs(), source)
     with copy_progress.reporting(options.datadir, "copying the source"):
-        space.await_for(options.datadir, basebackup.source_size(options.connstring))
+        space.await_space(options.datadir, basebackup.source_size(options.connstring))
         if not basebackup.copy(copy.layout.data, options.connstring, retries=2):
             return 1
     # A copy of a standby has this file, and would wait for more WAL forever.
@@ -128,7 +128,7 @@ def _restore(found: Found, target: Target, copy: Copy, selection: str, hold: Hol
     """Create the data directory. ``selection`` is set if the source is an earlier cluster with the same name."""
     data, variables = copy.layout.data, found.directory.variables
     how = restore.Options(threads=restore.threads_of(variables))
-    space.await_for_backups(copy.data, found.choice.chain)
+    space.await_space_for_backups(copy.data, found.choice.chain)
     found = archive_copy.restore_files(copy.layout, data, target, found, how, hold=hold)
     progress.say(f"replaying the WAL up to {found.limit}")
     continues = bool(selection) and _can_continue(found, target, copy)

@@ -94,10 +94,10 @@ def main(arguments: Sequence[str]) -> int:
         ):
             how = restore.Options(threads=restore.threads_of(variables))
             if leader:
-                space.await_for(options.datadir, basebackup.source_size(options.connstring))
+                space.await_space(options.datadir, basebackup.source_size(options.connstring))
                 restore.restore(open_archive(variables), choice.chain, directory, how)
             else:
-                space.await_for_backups(options.datadir, choice.chain)
+                space.await_space_for_backups(options.datadir, choice.chain)
                 backup = choice.chain[-1]
                 unproven_data.note_backup(VolumeLayout(options.datadir), backup.timeline, backup.start_lsn)
                 fallback.restore(

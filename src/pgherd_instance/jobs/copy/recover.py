@@ -95,7 +95,7 @@ def _recover(variables: Mapping[str, str], data: Path, selection: str) -> None:
     timeline = ControlFile.read(copy.layout.data).timeline
     _record_successor(decision, Origin({}, selection, decision.source.uid, timeline, major))
     kind, root = "copy" if decision.is_from_copy else "archive", decision.used.namesakes.root(decision.source.uid)
-    message = "; ".join(filter(None, (f"continues the {kind} {root}: {report}", decision.remark)))
+    message = "; ".join(filter(None, (f"continues the {kind} {root}: {report}", decision.note)))
     recovery_report.write(copy.layout.data, message)
     copy.move_into_place()
 
@@ -127,7 +127,7 @@ def _restore(found: Found, copy: Copy, hold: Hold) -> str:
     """Restore and replay. Return the report."""
     data, variables = copy.layout.data, found.directory.variables
     progress.say(f"restoring {found.choice.chain[-1].name}")
-    space.await_for_backups(copy.data, found.choice.chain)
+    space.await_space_for_backups(copy.data, found.choice.chain)
     found = archive_copy.restore_files(
         copy.layout, data, Target(), found, restore.Options(threads=restore.threads_of(variables)), hold=hold
     )

@@ -45,14 +45,14 @@ class Reading:
 class Decision:
     """``found`` reaches the end of ``source`` in the store ``used``, which is one of ``readings``.
 
-    ``remark`` is for the report.
+    ``note`` is for the report.
     """
 
     readings: Sequence[Reading]
     used: Reading
     source: Namesake
     found: Found
-    remark: str = ""
+    note: str = ""
 
     @property
     def is_from_copy(self) -> bool:
@@ -116,7 +116,7 @@ class Sources:
         decision = self._decide([first], is_final=is_final)
         if decision is None or (is_final and not has_waited):
             raise Undecided(f"the copy may have the latest data: {stores.explain(error, self._of_copy)}")
-        return replace(decision, remark=f"the copy was not compared: {error}")
+        return replace(decision, note=f"the copy was not compared: {error}")
 
     def _read(self, namesakes: Namesakes) -> Reading:
         return Reading(namesakes, namesakes.read(self._namespace))
@@ -150,7 +150,7 @@ class Sources:
             if isinstance(other.end, Impossible) and _archived_until(other) > _archived_until(best) + LATE:
                 raise _outdated(best, found, other.end)
         decision = Decision(readings, best.reading, best.source, found)
-        return replace(decision, remark=_why_copy(offers[0], best)) if decision.is_from_copy else decision
+        return replace(decision, note=_why_copy(offers[0], best)) if decision.is_from_copy else decision
 
     def _way_to_copy(self) -> str:
         """Describe what the copy offers while the first store is unreachable."""

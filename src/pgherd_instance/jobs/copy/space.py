@@ -26,16 +26,16 @@ USABLE = 0.93
 GIBIBYTE = 2**30
 
 
-def await_for_backups(data: Path, chain: Sequence[Backup]) -> None:
+def await_space_for_backups(data: Path, chain: Sequence[Backup]) -> None:
     """Wait until the volume has space to restore this chain.
 
     The share of this volume is unknown if the data has tablespaces.
     """
     if not chain[-1].tablespaces:
-        await_for(data, data_size.of_chain(chain).known)
+        await_space(data, data_size.of_chain(chain).known)
 
 
-def await_for(data: Path, size: int) -> None:
+def await_space(data: Path, size: int) -> None:
     """Wait until the staging directory of ``data`` can have ``size`` bytes. Call it while the progress is reported."""
     layout, progress = VolumeLayout(data), copy_progress.read(data)
     missing, volume = size - disk_space.used_by(layout.staging), disk_space.measure(layout.root)
@@ -61,7 +61,7 @@ def claim_for(layout: VolumeLayout, size: int) -> int:
     return claim
 
 
-def await_beside(layout: VolumeLayout, size: int) -> None:
+def await_space_beside(layout: VolumeLayout, size: int) -> None:
     """Wait until ``size`` bytes fit next to the member's data, or until :data:`PATIENCE` has passed."""
     try:
         for _ in attempts(PATIENCE, PAUSE):

@@ -78,7 +78,7 @@ def restore_data(layout: InstanceLayout, target_time: str, backup: str = "", max
         with archive_copy.holding(found) as hold:
             if must_grow:
                 size = _bytes_to_write(layout, found)
-                space.await_beside(layout, size)
+                space.await_space_beside(layout, size)
                 Headroom(layout.root).require_disk(size)
             _restore(layout, _target(target_time, backup), found, hold)
     except Unavailable as error:

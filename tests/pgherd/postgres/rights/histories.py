@@ -179,7 +179,7 @@ class User:
         await self.cluster.rotate()
 
     async def rotate_as_released(self) -> None:
-        """A released operator rotates twice around a migration. Then this one takes over, and rotates later."""
+        """An earlier version rotates twice around a migration. Then this one takes over, and rotates later."""
         database = self._choose(*TENANTS)
         role = self._role_of(database)
         is_rotated = self.wishes.rotations.get(role) == ROTATIONS[0]

@@ -16,7 +16,7 @@ from pgarchive import manifest, proof
 from pgarchive.archive import Archive, open_archive
 from pgarchive.commands.backups import described
 from pgarchive.proof import Proof
-from pgherd.cli.backups import remarks
+from pgherd.cli.backups import backup_notes
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 from pgherd_instance.jobs.backup import archive_status, integrity
 from pgherd_instance.jobs.backup.evidence import Evidence
@@ -62,7 +62,7 @@ class Proofs:
         with contextlib.suppress(subprocess.CalledProcessError):
             self.checker.run(self.checker.sandbox.python, "-m", "pgherd_instance", "prove-backup")
         entries = described(self.archive)
-        return " ".join(remarks(entries)) or ("proved" if entries[-1]["proof"] else "no verdict")
+        return " ".join(backup_notes(entries)) or ("proved" if entries[-1]["proof"] else "no verdict")
 
 
 def start(pods: Pods, scope: str, major: int = MAJOR) -> Proofs:

@@ -117,11 +117,11 @@ def test_the_first_store_is_used_if_the_copy_reaches_no_further(sites: Sites, of
     if of_copy:
         sites.copy.store(of_copy)
     decision = sites.decide()
-    assert (decision.is_from_copy, last_commit(decision.found), decision.remark) == (False, time_of(12), "")
+    assert (decision.is_from_copy, last_commit(decision.found), decision.note) == (False, time_of(12), "")
 
 
 @pytest.mark.parametrize(
-    ("first", "remark"),
+    ("first", "note"),
     [
         ("empty", "the first store does not have this archive"),
         ("emptied under a running cluster", "the first store cannot restore it: the archive has no backup"),
@@ -129,7 +129,7 @@ def test_the_first_store_is_used_if_the_copy_reaches_no_further(sites: Sites, of
         ("behind", f"the first store ends at {time_of(11).isoformat()}"),
     ],
 )
-def test_the_copy_is_used_if_it_reaches_further(sites: Sites, first: str, remark: str) -> None:
+def test_the_copy_is_used_if_it_reaches_further(sites: Sites, first: str, note: str) -> None:
     sites.copy.store(12)
     match first:
         case "emptied under a running cluster":
@@ -141,7 +141,7 @@ def test_the_copy_is_used_if_it_reaches_further(sites: Sites, first: str, remark
     assert sites.sources().has_predecessor()
     decision = sites.decide()
     assert (decision.is_from_copy, last_commit(decision.found)) == (True, time_of(12))
-    assert decision.remark.startswith(remark)
+    assert decision.note.startswith(note)
 
 
 def test_an_outdated_copy_is_not_used_without_the_users_choice(sites: Sites) -> None:
@@ -169,7 +169,7 @@ def test_an_unreachable_copy_delays_the_first_store_for_a_minute(sites: Sites) -
     sites.first.store(12)
     with sites.copy.unreachable():
         assert "the copy may have the latest data" in sites.waits()
-        assert sites.decide(for_copy=0).remark.startswith("the copy was not compared")
+        assert sites.decide(for_copy=0).note.startswith("the copy was not compared")
 
 
 def test_an_empty_first_store_waits_for_the_copy_forever(sites: Sites) -> None:
