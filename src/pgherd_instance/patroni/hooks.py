@@ -117,7 +117,7 @@ WRAPPERS: Wrappers = {
         reinitialize.without_control_file,
         upgrades.exit_for_other_data,
         upgrades.exit_for_fallback,
-        upgrades.exit_for_other_version,
+        upgrades.PROGRAMS.exit_for_other_version,
         upgrades.FIRST_START.exit_if_it_fails,
         interrupted_rewind.check_data_first,
     ),

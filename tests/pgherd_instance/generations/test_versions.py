@@ -38,15 +38,16 @@ def test_new_member_after_the_version_was_raised(pods: Pods) -> None:
     assert second.sql("SHOW server_version_num").startswith("16")
 
 
-def test_a_member_that_has_copied_another_version_than_it_expected_starts_with_that(pods):
-    """As after a rollback that ends while an empty member starts. Here the cluster does not exist yet."""
-    waiting = json.dumps({"tags": {"nofailover": True}})
-    second = pods.make("late-1", 16, KUBERNETES_USE_CONFIGMAPS="true", PGVERSION="17", SPILO_CONFIGURATION=waiting)
-    install(second, 17)
+@pytest.mark.parametrize(("expected", "actual"), [(17, 16), (16, 17)], ids=["rollback", "upgrade"])
+def test_an_empty_member_follows_a_version_that_changes_after_its_start(pods, expected, actual):
+    """It starts before the cluster exists here, which also makes it choose other programs than the leader."""
+    scope, waiting = f"late{actual}", json.dumps({"tags": {"nofailover": True}})
+    second = pods.make(f"{scope}-1", expected, KUBERNETES_USE_CONFIGMAPS="true", SPILO_CONFIGURATION=waiting)
+    install(second, actual)
     second.start()
     wait("it has chosen its programs", lambda: "waiting for leader to bootstrap" in second.log(), second)
-    first = pods.make("late-0", 16, KUBERNETES_USE_CONFIGMAPS="true")
+    first = pods.make(f"{scope}-0", actual, KUBERNETES_USE_CONFIGMAPS="true")
     first.start()
-    wait("late-1 streams", second.is_streaming, first, second)
-    assert "database files are incompatible" in second.log()
-    assert second.sql("SHOW server_version_num").startswith("16")
+    wait("it streams", second.is_streaming, first, second)
+    assert second.log().count(f"the data needs PostgreSQL {actual}") == 1
+    assert second.sql("SHOW server_version_num").startswith(str(actual))

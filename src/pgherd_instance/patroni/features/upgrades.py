@@ -4,8 +4,8 @@
   rollback, so a special exit status tells the main program to swap the data (:mod:`pgherd_instance.generations.join`).
 * A member that has set its data aside for a copy uses the same status if the leader or its data is gone. Patroni would
   wait with an empty directory, and never notice a rollback.
-* An empty member chooses its programs before it copies. If the cluster's version changes in between, the copy does not
-  start, and the same status makes the main program choose again.
+* An empty member chooses its programs before it copies. If the cluster's version changes in between, the copy fails
+  or does not start. The same status makes the main program choose again.
 * Patroni retries a failed start forever. If the old data of an upgrade can still return, the same status asks for it.
 * At startup, Patroni drops every slot that neither a member nor its configuration needs. The slots of a logical upgrade
   are exempt while they are in use. So are those of an import or export on a primary, whose worker watches them.
@@ -13,6 +13,7 @@
 
 from __future__ import annotations
 
+import logging
 import time
 from pathlib import Path
 from typing import Any
@@ -26,6 +27,8 @@ from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.reexec import OTHER_DATA
 from pgherd_instance.system.volume import VolumeLayout, major_of
 from pgjobs.transfer import PREFIX
+
+logger = logging.getLogger(__name__)
 
 GIVEN_UP_AFTER = 10.0
 """Seconds for which the first start after an upgrade may fail."""
@@ -60,13 +63,40 @@ def exit_for_fallback(cycle: Original, ha: Any) -> Any:
     return message
 
 
-def exit_for_other_version(cycle: Original, ha: Any) -> Any:
-    server = ha.state_handler
-    if server.state == PostgresqlState.START_FAILED:
-        of_programs, of_data = Path(server.pgcommand("postgres")).parent.parent.name, major_of(Path(server.data_dir))
-        if of_data and of_programs.isdigit() and of_programs != of_data:
+class Programs:
+    """Watches that the programs which an empty member has chosen still fit the cluster's data."""
+
+    def __init__(self) -> None:
+        self._compared_with = ""
+        """The system identifier whose version the leader has reported."""
+
+    def exit_for_other_version(self, cycle: Original, ha: Any) -> Any:
+        server = ha.state_handler
+        chosen = Path(server.pgcommand("postgres")).parent.parent
+        needed = self._needed_version(ha)
+        if needed and chosen.name.isdigit() and needed != chosen.name and chosen.with_name(needed).exists():
+            logger.warning("the data needs PostgreSQL %s; starting again with its programs", needed)
+            server.cancellable.cancel()
             raise SystemExit(OTHER_DATA)
-    return cycle(ha)
+        return cycle(ha)
+
+    def _needed_version(self, ha: Any) -> str:
+        """Return the version of data that does not start, or of the leader that this member copies; otherwise ''."""
+        if of_data := major_of(Path(ha.state_handler.data_dir)):
+            return of_data if ha.state_handler.state == PostgresqlState.START_FAILED else ""
+        cluster = ha.cluster
+        if not cluster or cluster.is_unlocked() or cluster.initialize == self._compared_with or ha.is_paused():
+            return ""
+        if cluster.leader.name == ha.state_handler.name or not cluster.leader.member.api_url:
+            return ""
+        status = ha.fetch_node_status(cluster.leader.member).data
+        if "server_version" not in status or status.get("database_system_identifier") != cluster.initialize:
+            return ""
+        self._compared_with = cluster.initialize
+        return str(status["server_version"] // 10000)
+
+
+PROGRAMS = Programs()
 
 
 class FirstStart:
