@@ -6,6 +6,7 @@ import json
 import logging
 import os
 import shutil
+import subprocess
 import time
 from contextlib import ExitStack
 from datetime import datetime, timedelta
@@ -71,12 +72,6 @@ def in_two_stores(place: Platform, near: Servers, far: Servers) -> dict[str, Any
     }
 
 
-def names_the_copy(cluster: Cluster) -> bool:
-    message = cluster.condition("Ready").get("message", "")
-    assert "copies the data" not in message
-    return "the copy may have the latest data" in message
-
-
 def test_the_copy_in_another_kind_of_store_survives_with_the_last_seconds():
     with platform({}) as place, Servers(place.own_address) as near, Servers(place.own_address) as far:
         place.operator.start()
@@ -104,9 +99,8 @@ def test_the_copy_in_another_kind_of_store_survives_with_the_last_seconds():
         bucket = open_store(near.variables("s3", "spilo"))
         bucket.delete([stored.name for stored in bucket.tree("")])
 
-        with far.hanging():
-            cluster.create(**spec)
-            eventually(lambda: names_the_copy(cluster), "the cluster waits for the copy")
+        cluster.create(**spec)
+        wait_for(cluster, "Ready", f"may still write to azure://{BUCKET}/spilo/acid-shop/")
         wait_for(cluster, "Recovered", f"continues the copy azure://{BUCKET}/spilo/acid-shop/")
         cluster.wait_settled()
         seconds = acknowledged.seconds_lost(rows(cluster))
@@ -114,6 +108,54 @@ def test_the_copy_in_another_kind_of_store_survives_with_the_last_seconds():
         assert seconds <= MOST_LOST_WITH_COPY
         wait_for(cluster, "BackedUp", CURRENT)
         assert "OtherArchive" not in {event["reason"] for event in place.api.get(f"{cluster.core}/events")["items"]}
+
+
+def offers_the_copy(cluster: Cluster) -> bool:
+    message = cluster.condition("Ready").get("message", "")
+    assert "copies the data" not in message
+    return "If it is lost: move the fields" in message
+
+
+def backups_until(place: Platform, cluster: Cluster, text: str) -> str:
+    """Return the output of ``pgherd backups`` up to the line with this text, without waiting for its end."""
+    words, output = [*place.program, "backups", cluster.name], ""
+    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+        while text not in output and (line := process.stdout.readline()):
+            output += line
+        process.kill()
+    return output
+
+
+def test_the_copy_has_the_last_seconds_if_the_first_store_fails_before_the_machines():
+    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as place, Servers(place.own_address) as near:
+        place.operator.start()
+        place.api.call("POST", f"{place.core}/secrets", {"metadata": {"name": "near"}, "stringData": S3_KEYS})
+        endpoint = near.variables("s3", "")["AWS_ENDPOINT"]
+        first = {"destination": f"s3://{BUCKET}", "endpoint": endpoint, "secretName": "near"}
+        spec = {"numberOfInstances": 1, "backup": {**first, **IN_FOLDERS}}
+        cluster, acknowledged = Cluster(place.api, "acid-shop").create(**spec), TimedRows()
+        wait_for(cluster, "BackedUp", CURRENT)
+        copy = copy_of(place, cluster)
+        with near.hanging():
+            with Writer(cluster, acknowledged=acknowledged) as writer:
+                until = time.time() + 2 * MOST_LOST_WITH_COPY
+                listed = backups_until(place, cluster, "the first store has not answered")
+                assert "copy: any point in time" in listed
+                assert "the first store has not answered" in listed
+                writer.progress()
+                eventually(lambda: max(acknowledged.times.values()) > until, "the outage has lasted")
+                assert CURRENT in cluster.condition("BackedUp")["message"]
+                with power_cut(place, cluster):
+                    delete(place, cluster)
+            silence(copy)
+            cluster.create(**spec)
+            eventually(lambda: offers_the_copy(cluster), "the cluster waits for the first store")
+            logger.info("%s%s", listed, cluster.condition("Ready")["message"])
+        wait_for(cluster, "Recovered", f"continues the copy {copy}")
+        cluster.wait_settled(members=1)
+        seconds = acknowledged.seconds_lost(rows(cluster))
+        logger.info("lost the last %.1f s. %s", seconds, cluster.condition("Recovered")["message"])
+        assert seconds <= MOST_LOST_WITH_COPY
 
 
 def write_into_copy(place: Platform, cluster: Cluster) -> set[int]:
