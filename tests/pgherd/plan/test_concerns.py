@@ -22,7 +22,7 @@ FOLLOWS = {
     "operations": {"cancellations"},
     "discovery": STARTS_PODS
     | {"marks", "takeover", "endpoints", "services", "disruption budgets", "network policy", "poolers"}
-    | {"additional services"},
+    | {"additional services", "previous store"},
     "marks": STARTS_PODS,
     "previous store": STARTS_PODS,
     "service account": STARTS_PODS | {"template check", "poolers", "logical backup", "backup proof"},
