@@ -94,12 +94,17 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
 async def _grown_volume(session: Session, source: Mapping[str, Any]) -> dict[str, Any]:
     """Return ``spec.volume`` with the size that the source has grown to. A dump does not say how much it needs."""
     volume = dict(source["spec"]["volume"])
+    if not volume.get("maxSize"):
+        return volume
     name = MemberVolumes.claim_name(f"{source['metadata']['name']}-0")
-    with suppress(Forbidden, NotFound):
-        claim = await session.kube.get(CLAIMS.at(session.namespace, name))
-        if volume.get("maxSize") and claim.spec.storage:
-            grown = min(claim.spec.storage, volume["maxSize"], key=parse)
-            volume["size"] = max(volume["size"], grown, key=parse)
+    try:
+        claim = await session.kube.find(CLAIMS.at(session.namespace, name))
+    except Forbidden as refusal:
+        session.unread.add("the size that the source has grown to", refusal)
+        return volume
+    if claim is not None and claim.spec.storage:
+        grown = min(claim.spec.storage, volume["maxSize"], key=parse)
+        volume["size"] = max(volume["size"], grown, key=parse)
     return volume
 
 
