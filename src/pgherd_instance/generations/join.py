@@ -52,7 +52,7 @@ from pgherd_instance.generations.deletion import Cause, delete_generation
 from pgherd_instance.generations.fallback import Fallback
 from pgherd_instance.generations.history import Record
 from pgherd_instance.generations.journal import Journal, Kind, Phase
-from pgherd_instance.postgres import local_files, sessions
+from pgherd_instance.postgres import local_files, recovery_report, sessions
 from pgherd_instance.postgres.data_directory import CONTROL, control, delete_scratch, identifier
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.sessions import Session
@@ -193,6 +193,8 @@ def _swap_in(layout: InstanceLayout, dcs: Dcs, kind: SwitchKind, directory: Path
     else:
         logger.warning("switching to the previous data of PostgreSQL %s", target.major)
         aside = layout.previous(source.identifier)
+    if kind is SwitchKind.ROLLBACK:
+        recovery_report.replace_after_rollback(layout.data, directory)
     history.record_switch(kind, source, target, layout.data, directory)
     _exchange(layout, dcs, directory, aside)
 

@@ -1,6 +1,6 @@
 """The report of the last recovery from an archive, which members publish in the tag ``recovered``.
 
-It is a file in the data directory, so it reaches new replicas, and a rollback takes it away with the restored data.
+It is a file in the data directory, so it reaches new replicas. The status keeps the newest report of any member.
 """
 
 from __future__ import annotations
@@ -23,6 +23,12 @@ def write(data: Path, message: str, *, is_complete: bool = True) -> None:
     logger.info("%s", message)
     report = {"at": f"{datetime.now(UTC):{_TIME}}", "message": message, "complete": is_complete}
     whole_files.write_durably(data / FILE, json.dumps(report))
+
+
+def replace_after_rollback(abandoned: Path, returning: Path) -> None:
+    """Give the ``returning`` data a newer report, if the status shows one that only the ``abandoned`` data has."""
+    if read(abandoned) not in ({}, read(returning)):
+        write(returning, "rolled back to the previous data")
 
 
 def read(data: Path) -> dict[str, object]:

@@ -184,8 +184,10 @@ def test_a_cluster_is_restored_in_place_and_rolled_back(archived: Platform) -> N
     assert cluster.ask("SELECT count(*) FROM kept") == 100
     assert cluster.ask("SELECT current_user", user="later") == "later"
     assert "keeps previous data" in pgherd(archived, *restore, "--in-place", "--at", at).stderr
+    assert cluster.condition("Recovered")["message"].startswith("restored in place")
     assert "rolled back to the previous data" in done(archived, *restore, "--back")
     assert cluster.ask("SELECT count(*) FROM kept") == 0
+    eventually(lambda: cluster.condition("Recovered")["message"].startswith("rolled back"), "the report is replaced")
     done(archived, *restore, "--confirm")
     requests = (one["spec"] for one in archived.api.get(operations)["items"])
     (confirmed,) = (one for one in requests if (one["cluster"], one["action"]) == (cluster.name, "Confirm"))
