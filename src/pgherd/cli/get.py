@@ -15,7 +15,7 @@ from pgherd.cli.output import Format
 from pgherd.client.objects import Object, age, at_path, conditions_of
 from pgherd.client.recovery.expiry import describe_clone
 from pgherd.client.session import ReadingSession
-from pgherd.client.views.overview import find
+from pgherd.client.views.overview import describe_deletion, find
 from pgherd.columns import POSTGRESQL_COLUMNS
 from pgherd.conditions.details import details_of
 from pgherd.conditions.problems import problems
@@ -64,13 +64,15 @@ def _table(headers: list[str], rows: list[list[object]], form: Format) -> None:
 
 
 def _print_notes(invocation: Invocation, cluster: dict[str, Any], everywhere: bool, form: Format) -> None:
-    """Give the most urgent problem of a cluster whose row looks healthy, and the expiry of a temporary clone."""
+    """Give the most urgent problem of a cluster whose row looks healthy, its deletion, and a clone's expiry."""
     namespace, name = cluster["metadata"]["namespace"], cluster["metadata"]["name"]
     # The command line may name neither the cluster nor its namespace, but a printed command needs both.
     (replace(invocation, namespace=namespace) if everywhere else invocation).complete_printed_commands([name])
     found = problems(conditions_of(cluster).values())
-    if found and _status(cluster) == "Running" and _is_narrow(form):
-        subject = f"{namespace}/{name}" if everywhere else name
+    subject = f"{namespace}/{name}" if everywhere else name
+    if deletion := describe_deletion(cluster):
+        output.note(f"{subject}: {deletion}", style="yellow")
+    elif found and _status(cluster) == "Running" and _is_narrow(form):
         output.note(f"{subject}: {found[0].get('message') or found[0]['type']}", style="yellow")
     if sentence := describe_clone(cluster):
         output.note(f"{name} {sentence}")

@@ -66,6 +66,22 @@ async def test_the_columns_are_those_of_the_definition(server: Server) -> None:
 
 
 @pytest.mark.system
+async def test_a_deleted_cluster_names_its_finalizers(server: Server) -> None:
+    manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
+    manifest["metadata"] = {"name": "acid-kept", "namespace": "default", "finalizers": ["example.com/billing"]}
+    await server.kube.create(POSTGRESQLS, manifest)
+    cluster = POSTGRESQLS.at("default", "acid-kept")
+    await server.kube.delete(cluster)
+
+    listed, status = await server.pgherd("get"), await server.pgherd("status", "acid-kept")
+    await server.kube.patch(cluster, {"metadata": {"finalizers": None}})
+
+    assert listed.err.startswith("acid-kept: deleted ")
+    for text in (listed.err, status.out):
+        assert "ago, but kept by its finalizers: example.com/billing" in text
+
+
+@pytest.mark.system
 async def test_delete_without_a_terminal_needs_yes(server: Server) -> None:
     manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
     manifest["metadata"]["namespace"] = "default"

@@ -83,6 +83,14 @@ def unprocessed(resource: Mapping[str, Any]) -> str:
     )
 
 
+def describe_deletion(resource: Mapping[str, Any]) -> str:
+    """Say what a deleted cluster waits for; empty if it is not deleted. Its status does not show the deletion."""
+    metadata = resource["metadata"]
+    if not (deleted := metadata.get("deletionTimestamp")):
+        return ""
+    return f"deleted {age(deleted)} ago, but kept by its finalizers: {', '.join(metadata.get('finalizers') or ())}"
+
+
 async def find(session: ReadingSession, name: str, *, for_backups: bool = False) -> dict[str, Any]:
     """Get the cluster's resource. If it does not exist, raises PgherdError that lists the existing names.
 
@@ -119,10 +127,11 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
     summary = (status.get("PostgresClusterStatus") if isinstance(status, Mapping) else status) or "not handled yet"
     scheduled = members.view.scheduled_switchover if isinstance(members.view, PatroniCluster) else None
     patroni = sorted({row.patroni for row in members.rows if row.patroni})
+    now = describe_deletion(resource) or _creation(resource, members) or _trouble(members) or _slowness(conditions)
     return {
         "cluster": {
             "status": "asleep" if conditions.get("Ready", {}).get("reason") == "Hibernated" else summary,
-            "now": _creation(resource, members) or _trouble(members) or _slowness(conditions),
+            "now": now,
             "data": members.leader.data if members.leader else "",
             "team": at_path(resource, ".spec.teamId") or "",
             "members": f"{len(members.rows)} of {at_path(resource, '.spec.numberOfInstances')} desired",
