@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import signal
 import textwrap
+import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TypeVar
@@ -44,16 +45,21 @@ async def until(poll: Callable[[], Awaitable[T | None]], seconds: float, otherwi
     raise PgherdError(f"{otherwise}{trouble}")
 
 
-async def report_until(session: Session, cluster: str, reached: Callable[[], Awaitable[bool]]) -> None:
+async def report_until(
+    session: Session, cluster: str, reached: Callable[[], Awaitable[bool]], *, patience: float = 0
+) -> None:
     """Print the progress of the operator and the members until ``reached`` is true.
 
-    There is no timeout. Raises PgherdError if the cluster's data cannot be restored.
+    In the first ``patience`` seconds, it does not say what is held back. There is no timeout. Raises PgherdError if the
+    cluster's data cannot be restored.
     """
     async with reporting_delays(session, cluster):
-        await _report_until(session, cluster, reached)
+        await _report_until(session, cluster, reached, time.monotonic() + patience)
 
 
-async def _report_until(session: Session, cluster: str, reached: Callable[[], Awaitable[bool]]) -> None:
+async def _report_until(
+    session: Session, cluster: str, reached: Callable[[], Awaitable[bool]], patient_until: float
+) -> None:
     said: set[str] = set()
     while True:
         present: set[str] = set()
@@ -69,6 +75,8 @@ async def _report_until(session: Session, cluster: str, reached: Callable[[], Aw
             message = progressing.get("message")
             if progressing.get("reason") == "Creating":
                 message = textwrap.shorten(message or "", 200, placeholder=" …")  # it lists each new object
+            if progressing.get("reason") == "Blocked" and time.monotonic() < patient_until:
+                message = ""
             present = {str(message or ""), *(f"{row.name}: {row.copying}" for row in members if row.copying)} - {""}
         for line in sorted(present - said):
             note(f"  {line}")

@@ -19,6 +19,7 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import perform
 from pgherd.cli.polling import on_interrupt, report_until
 from pgherd.cli.tenants import tell_tenants, tenant_warning
+from pgherd.client.cluster_pair import password_warnings, slot_move
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
@@ -42,6 +43,8 @@ IN_RECOVERY = f"""
 SELECT CASE current_setting('{GATE_SETTING}', true) WHEN 'on' THEN 'closed' ELSE left(pg_is_in_recovery()::text, 1) END
 """
 """A new primary that still rejects clients has reached neither role."""
+USUAL_HANDOVER = 30.0
+"""Seconds in which a switch prints no obstacle. Each side waits for the other, and the cures would offer --force."""
 
 
 async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) -> None:
@@ -176,21 +179,32 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             raise PgherdError(harm)
         demotion = _source_edit(session, await find(session, name), other)
         promotion = _source_edit(session, await find(session, other), None)
+        move = slot_move(demotion.seen, promotion.seen)
+        if move is not None:
+            promotion = replace(promotion, patch={"spec": {**promotion.patch["spec"], **move.of_standby["spec"]}})
         demotion.announce(output.warn)
         promotion.announce(output.warn)
+        for warning in await password_warnings(session, name, other) if source else ():
+            output.warn(warning)
         confirm(
             f"Promote {other} and make {session.namespace}/{name} on {session.server} its standby? Writes pause for"
-            f" about half a minute.{await tenant_warning(session, name)}",
+            f" several seconds.{await tenant_warning(session, name)}",
             yes=yes,
         )
         again = f"pgherd switchover {name} --to-cluster {other} -n {session.namespace}"
+        again += f", and then {move.command_for(name)} -n {session.namespace}" if move else ""
         with on_interrupt(
             f"the switchover is incomplete; both clusters may be read-only. To fix: {again}", BaseException
         ):
             await demotion.send()
-            await _wait(demotion, "t", f"follows {other}")
+            await _wait(demotion, "t", f"follows {other}", patience=USUAL_HANDOVER)
             await promotion.send()
-            await _wait(promotion, "f", "accepts writes", earlier=demotion)
+            await _wait(promotion, "f", "accepts writes", earlier=demotion, patience=USUAL_HANDOVER)
+            if move is not None:
+                use_of_slot = replace(demotion, patch=move.of_source)
+                use_of_slot.announce(output.warn)
+                await use_of_slot.send()
+                output.say(f"{name} uses the slot {move.new} of {other}, and drops its own slot {move.old}")
         await tell_tenants(invocation, session, other, name)
         output.say(f"to switch back: pgherd switchover {other} --to-cluster {name}")
 
@@ -216,10 +230,13 @@ def _source_edit(session: Session, seen: Mapping[str, Any], source: str | None) 
     return ManifestEdit(session, seen, {"spec": {"standby": {"standby_host": source} if source else None}})
 
 
-async def _wait(edit: ManifestEdit, in_recovery: str, what: str, *, earlier: ManifestEdit | None = None) -> None:
+async def _wait(
+    edit: ManifestEdit, in_recovery: str, what: str, *, earlier: ManifestEdit | None = None, patience: float = 0
+) -> None:
     """Print what the operator waits for, until the leader's server says ``in_recovery``: ``t`` or ``f``.
 
-    Raises PgherdError if the edit, or the ``earlier`` one that it needs, is taken back.
+    Raises PgherdError if the edit, or the ``earlier`` one that it needs, is taken back. For ``patience``, see
+    :func:`report_until`.
     """
     session, name = edit.session, edit.name
 
@@ -233,7 +250,7 @@ async def _wait(edit: ManifestEdit, in_recovery: str, what: str, *, earlier: Man
         return True
 
     with on_interrupt(f"the operator continues without this command, until {session.namespace}/{name} {what}"):
-        await report_until(session, name, reached)
+        await report_until(session, name, reached, patience=patience)
 
 
 async def _is_in_recovery(session: Session, pod: str, user: str) -> str:

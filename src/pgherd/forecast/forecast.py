@@ -31,6 +31,7 @@ from pgherd.forecast.simulation import settle
 from pgherd.forecast.world import PASS, World
 from pgherd.plan.disturbance import Pass
 from pgherd.plan.leadership.candidates import maximum_lag
+from pgherd.plan.leadership.pair import role_change, source_name
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.members.rolling_update import trouble_of
 from pgherd.plan.operations.steps import is_bookkeeping
@@ -124,7 +125,7 @@ def until_settled(
     steps: list[ForecastStep] = []
     estimates = estimates_of([one.member for one in world.observed.instances if one.member])
     measured = measured.at_least(estimates)
-    unforeseen = list(_unknown(world.observed))
+    unforeseen = [*_unknown(world.observed), *_unknown_demotion(world)]
     waiting = _Waiting(_unhealthy(world.observed))
     world.observed = _begun(world.observed, world.now)
     finish_migrations(world)
@@ -253,6 +254,16 @@ def _unknown(observed: Observed) -> list[str]:
     if isinstance(observed.catalogs, Unknown) and observed.catalogs is not NOT_ASKED and observed.instances:
         sentences.append(f"the database cannot be read ({observed.catalogs.reason}): roles and databases are not known")
     return sentences
+
+
+def _unknown_demotion(world: World) -> list[str]:
+    """The planner holds a demotion back if the source does not answer. The operator may reach it all the same."""
+    observed, context = world.observed, world.cluster.context
+    change = role_change(observed, context)
+    if change is None or change.promotes or not change.host or not isinstance(observed.source, Unknown):
+        return []
+    name = source_name(observed, context)
+    return [f"{name} does not answer this preview. If it answers the operator and follows, writes stop at once"]
 
 
 def _pending_operations(observed: Observed) -> list[Blocked]:

@@ -22,6 +22,8 @@ from pgherd.history.ledger import Cause, Entry, Ledger, Origin
 NO_CHANGE = "[]"
 _LEADS_EXISTING_DATA = ("Switchover", "GrantLead")
 """The steps that start a timeline in a cluster which is created on running members or on restored volumes."""
+_NEW_ROLE = "ChangeClusterRole"
+"""The step that promotes or demotes a cluster. A standby cluster follows the timelines of its source."""
 TOLERANCE = timedelta(seconds=60)
 """Clocks differ, and Patroni writes its line some seconds after the promotion."""
 REQUESTED = "Patroni's API"
@@ -130,13 +132,15 @@ def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datet
         return ledger
     if ledger.timeline:
         previous = ledger.leader
-        explained = set(_explained(ledger, changes, now))
+        explained = dict(_explained(ledger, changes, now))
         for change in changes:
             if change.timeline <= ledger.timeline:
                 continue
             # Patroni dates a timeline only if one of this cluster's members has led on it.
             is_inherited = change.at is None and any(
-                later.at and _is_of_creation(ledger, later.at) for later in changes if later.timeline > change.timeline
+                later.at and (_is_of_creation(ledger, later.at) or explained.get(later.timeline) == _NEW_ROLE)
+                for later in changes
+                if later.timeline > change.timeline
             )
             if change.timeline not in explained and not is_inherited and not _is_of_creation(ledger, change.at or now):
                 ledger = _add(ledger, change, previous or leaders.get(change.timeline - 1, ""), now)
@@ -145,21 +149,22 @@ def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datet
     return msgspec.structs.replace(ledger, timeline=newest, leader=leaders.get(newest, ""))
 
 
-def _explained(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime) -> Iterator[int]:
-    """Yield the timeline that each leader-changing step started, which is the one closest in time.
+def _explained(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime) -> Iterator[tuple[int, str]]:
+    """Yield the timeline that each leader-changing step started, which is the one closest in time, and the step's kind.
 
     A step explains only one timeline, so a failover shortly after a switchover is still recorded.
     """
     dated = {change.timeline: change.at or now for change in changes if change.at or change.timeline > ledger.timeline}
     for entry in ledger.entries:
         for step in entry.steps:
-            if not (step.kind in _LEADS_EXISTING_DATA if entry.created else step.moves_leader):
+            starts_timeline = step.kind in _LEADS_EXISTING_DATA if entry.created else step.moves_leader
+            if not starts_timeline and step.kind != _NEW_ROLE:
                 continue
             end = entry.ended or now if step.seconds is None else step.began + timedelta(seconds=step.seconds)
             away = {timeline: max(step.began - at, at - end, timedelta()) for timeline, at in dated.items()}
             nearest = min(away, key=lambda timeline: away[timeline], default=0)
             if nearest and away[nearest] <= TOLERANCE:
-                yield nearest
+                yield nearest, step.kind
 
 
 def _is_of_creation(ledger: Ledger, at: datetime) -> bool:

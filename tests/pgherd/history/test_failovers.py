@@ -119,6 +119,14 @@ def test_the_timelines_of_a_clones_source_are_not_failovers() -> None:
     assert not notes(note_failovers(ledger, changes, NOW + timedelta(seconds=5)))
 
 
+def test_the_timeline_that_a_standby_followed_before_its_promotion_is_not_a_failover() -> None:
+    promotion = RecordedStep("promote the standby cluster", "", "ChangeClusterRole", NOW)
+    entry = Entry(number=1, began=NOW, causes=(Cause(Origin.MANIFEST),), steps=(promotion,), ended=NOW)
+    changes = read_changes(json.dumps([[1, 4000, "no target"], *json.loads(patronis((2, NOW)))]))
+    ledger = Ledger(number=2, entries=(entry,), timeline=1, leader="demo-0")
+    assert not notes(note_failovers(ledger, changes, NOW + timedelta(seconds=5)))
+
+
 def test_old_patroni_and_broken_annotations() -> None:
     assert read_changes('[[1, 5000, "no recovery target specified"]]')[0].leader == ""
     assert read_changes("") == read_changes("[[1]]") == read_changes("nonsense") == ()

@@ -258,6 +258,13 @@ def test_a_forced_demotion_waits_for_the_rewind(source: SourceServer, timeline: 
     assert outcome in forced_demotion([STANDBY_LEADER.but(timeline=timeline)], NOT_ASKED, status, dynamic=FOLLOWS)[0]
 
 
+@pytest.mark.parametrize(("source", "is_said"), [(Silent("no such host"), True), (FOLLOWER, False)])
+def test_a_preview_that_cannot_ask_the_source_says_that_writes_may_stop(source: Source, is_said: bool) -> None:
+    cluster = answering(make_cluster([LEADER], spec=STANDBY, was={}), source)
+    unforeseen = forecast(cluster.observed, cluster.config, cluster.now).unforeseen
+    assert any("writes stop at once" in sentence for sentence in unforeseen) is is_said
+
+
 @pytest.mark.parametrize(("holder", "is_said"), [(OWN, True), ("source", False)])
 def test_the_status_says_that_neither_cluster_writes_after_the_first_edit(holder: str, is_said: bool) -> None:
     dynamic = FOLLOWS | as_patch(Record(OWN, 1, holder, HERE.end))

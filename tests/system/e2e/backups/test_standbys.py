@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
-from tests.system.e2e.commands import command
+from tests.system.e2e.commands import command, done
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-life")]
 
@@ -18,6 +18,40 @@ IN_RECOVERY = "SELECT pg_is_in_recovery()"
 def rows(cluster: Cluster) -> set[int]:
     with cluster.connect() as session:
         return {number for (number,) in session.execute("SELECT number FROM written")}
+
+
+def slots(cluster: Cluster) -> dict[str, bool]:
+    """Map each slot's name to whether it is in use."""
+    return dict(cluster.ask("SELECT coalesce(json_object_agg(slot_name, active), '{}') FROM pg_replication_slots"))
+
+
+@pytest.mark.long
+def test_a_switch_moves_the_slot_and_names_the_passwords_that_change(
+    shared: Platform, new_cluster: Callable[[], Cluster]
+) -> None:
+    source = new_cluster().create(
+        numberOfInstances=1, users={"zalando": [], "report": []}, patroni={"slots": {"partner": {"type": "physical"}}}
+    )
+    source.wait_settled(members=1)
+    follows = {"standby_host": source.name, "standby_primary_slot_name": "partner"}
+    standby = new_cluster().create(numberOfInstances=1, users={"zalando": []}, standby=follows)
+    standby.wait_settled(members=1)
+    eventually(lambda: slots(source) == {"partner": True}, "the standby uses its slot")
+    command(shared, "rotate", source.name, "zalando")
+
+    said = command(shared, "switchover", source.name, "--to-cluster", standby.name)
+
+    assert f"{standby.name} will set the password in its own Secret for zalando," in said
+    assert f"{standby.name} has no Secret for report." in said
+    eventually(lambda: slots(standby) == {source.name.replace("-", "_"): True}, "the previous source uses a slot")
+    eventually(lambda: slots(source) == {}, "no slot keeps WAL in the previous source")
+
+    command(shared, "switchover", standby.name, "--to-cluster", source.name)
+
+    eventually(lambda: slots(source) == {standby.name.replace("-", "_"): True}, "the standby uses a slot again")
+    eventually(lambda: slots(standby) == {}, "the standby keeps no slot")
+    for cluster in (source, standby):
+        assert "failover" not in done(shared, "history", cluster.name)
 
 
 def test_writes_move_to_a_standby_and_back(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:

@@ -1,0 +1,73 @@
+"""What a switch between two clusters of one namespace must know besides their roles: the slot, and the passwords."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from pgherd.client.credentials import credentials
+from pgherd.client.objects import Object, at_path
+from pgherd.client.session import ReadingSession
+from pgherd.client.views.members import read_members
+from pgherd.errors import Forbidden
+from pgherd.facts.config_and_storage import SecretObject
+
+LONGEST_SLOT_NAME = 63
+
+
+@dataclass(frozen=True)
+class SlotMove:
+    """Replaces the source's slot ``old`` by the slot ``new`` in the promoted cluster, which the source then uses.
+
+    The standby needs the old slot until its promotion. Afterwards, that slot would keep WAL forever.
+    """
+
+    old: str
+    new: str
+
+    @property
+    def of_standby(self) -> Object:
+        return {"spec": {"patroni": {"slots": {self.new: {"type": "physical"}}}}}
+
+    @property
+    def of_source(self) -> Object:
+        return {"spec": {"standby": {"standby_primary_slot_name": self.new}, "patroni": {"slots": {self.old: None}}}}
+
+    def command_for(self, source: str) -> str:
+        """Return the command that has the effect of :attr:`of_source`."""
+        return f"pgherd set {source} standby.standby_primary_slot_name={self.new} patroni.slots.{self.old}-"
+
+
+def slot_move(source: Object, standby: Object) -> SlotMove | None:
+    """Return the move, or None if the standby uses no slot that the source's manifest declares."""
+    old = at_path(standby, ".spec.standby.standby_primary_slot_name")
+    if old not in (at_path(source, ".spec.patroni.slots") or {}):
+        return None
+    return SlotMove(old, source["metadata"]["name"].replace("-", "_")[:LONGEST_SLOT_NAME])
+
+
+async def password_warnings(session: ReadingSession, source: str, standby: str) -> list[str]:
+    """Name the logins that change with the promotion, because the standby's Secrets then set the passwords."""
+    try:
+        theirs = await credentials(session, await read_members(session, source, ask_patroni=False))
+        own = await credentials(session, await read_members(session, standby, ask_patroni=False))
+    except Forbidden:
+        return [f"the passwords of {source} and {standby} were not compared, because you may not list Secrets"]
+    return list(_differences(source, standby, theirs, own))
+
+
+def _differences(
+    source: str, standby: str, theirs: Mapping[str, SecretObject], own: Mapping[str, SecretObject]
+) -> Iterator[str]:
+    shared = sorted(theirs.keys() & own.keys())
+    if changed := [role for role in shared if _password(theirs[role]) != _password(own[role])]:
+        yield (
+            f"{standby} will set the password in its own Secret for {', '.join(changed)}, so the present one stops "
+            f"working. To keep it, first copy the key password from the Secret of {source}"
+        )
+    if missing := sorted(theirs.keys() - own.keys()):
+        yield f"{standby} has no Secret for {', '.join(missing)}. These roles keep their present passwords"
+
+
+def _password(secret: SecretObject) -> str:
+    return secret.data["password"].reveal()
