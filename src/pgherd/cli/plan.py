@@ -189,11 +189,15 @@ def _noticed(facts: Mapping[str, Any]) -> str:
     noticed = ", ".join(f"{describe_impact(impact)} ({count})" for impact, count in counts.items() if count)
     ends = facts["writePause"] and {Impact.NO_MEMBERS, Impact.NO_STANDBY, Impact.READ_ONLY}.isdisjoint(facts["impacts"])
     pause = f"; writes pause for about {in_words(facts['writePause'])}" if ends else ""
-    length = f"all steps together take about {in_words(facts['seconds'])}"
+    length = f"all steps together take {_roughly(facts['seconds'])}"
     if facts.get("faults") and not noticed:
         return f"the plan is incomplete because of the errors below; {length}"
     nothing = " nothing of the steps, but see the warnings" if facts.get("dangerous") else " nothing"
     return f"clients notice{f': {noticed}{pause}' if noticed else nothing}; {length}"
+
+
+def _roughly(seconds: float) -> str:
+    return "less than 1 s" if seconds < 1 else f"about {in_words(seconds)}"
 
 
 def _faults(result: ClusterPreview, plan: Plan) -> list[str]:
@@ -278,7 +282,7 @@ def print_plan(facts: dict[str, Any], options: PlanOptions) -> None:
             impact = "" if step["impact"] == Impact.NONE else f"   [{step['impact']}]"
             output.say(f"{step['number']:>2}  {step['step']}{impact}", style="bold")
             output.say(f"    because {step['reason']}")
-            output.say(f"    takes about {in_words(step['seconds'])}")
+            output.say(f"    takes {_roughly(step['seconds'])}")
             for change in step["changes"]:
                 output.say(f"      {change}")
     else:

@@ -152,7 +152,7 @@ KINDS: Mapping[str, OperationKind] = {
             "identifier": "fail unless the previous data has this system identifier",
         },
         preconditions=("lossless", "identifier"),
-        consequence=f"All writes since the upgrade or restore will be lost. {PAUSE_IMPACT}",
+        consequence=f"All writes since the last upgrade, restore or rollback will be lost. {PAUSE_IMPACT}",
         restarts="Restarts all members on the data from before an upgrade or a restore.",
         disturbs=True,
         replaces_data=True,
@@ -167,7 +167,10 @@ KINDS: Mapping[str, OperationKind] = {
             "expired": "set by the operator when the rollback period is over",
         },
         preconditions=("identifier",),
-        consequence="The data from before the upgrade or restore is deleted. Only the archive can restore it then.",
+        consequence=(
+            "The data that the last upgrade, restore or rollback set aside is deleted. Only the archive can restore it"
+            " then. The data that the cluster serves stays."
+        ),
         runs_once=True,
         intent=("delete the previous data",),
     ),

@@ -133,7 +133,16 @@ def _conclude(switch: Switch, missing: str) -> Progress:
     message = f"rolled back to PostgreSQL {version}. Now set spec.postgresql.version to {version}"
     if switch.cluster.postgresql.spec.postgresql.version == version:
         message = "rolled back to the previous data"
-    return succeeded("; ".join(filter(None, (message, missing))))
+    return succeeded("; ".join(filter(None, (message, missing, _abandoned_data(switch, version)))))
+
+
+def _abandoned_data(switch: Switch, version: str) -> str:
+    """Say that the rollback has set data aside too, which blocks the next upgrade or restore."""
+    if (kept := member_with_previous_data(switch.cluster)) is None:
+        return ""
+    member, previous = kept
+    command = "restore" if previous.version == version else "upgrade"
+    return f"{member.name} keeps the abandoned data until pgherd {command} {switch.cluster.observed.key.name} --confirm"
 
 
 def _rollback_steps(
