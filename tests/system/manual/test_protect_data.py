@@ -183,8 +183,8 @@ def test_clones() -> None:
 
 
 def interrupt_a_standby(reader: Reader) -> None:
-    reader.replacements["acid-a"] = "acid-shop"
-    reader.turn_to("acid-b")
+    reader.replacements |= {"acid-a": "acid-shop", "acid_a": "acid_shop"}
+    reader.turn_to("acid-b", **PLAIN)
     reader.run("standby_primary_slot_name")
     reader.wait_for_sql("SELECT slot_name FROM pg_stat_wal_receiver", "acid_b")
     reader.sql("ALTER ROLE standby VALID UNTIL '2000-01-01'", "acid-shop")

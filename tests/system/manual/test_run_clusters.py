@@ -189,9 +189,12 @@ def test_platforms() -> None:
 def test_minor_updates() -> None:
     with reading("minor-updates.md") as reader:
         reader.replacements["registry.example/"] = ""
-        shop = reader.create(**PLAIN)
-        assert "18." in reader.run("server_version")
-        assert shop.pods()["acid-shop-0"]["spec"]["containers"][0]["image"].endswith("-r2")
+        shop = reader.create(**PLAIN, numberOfInstances=2)
+        reader.run("pgherd status")
+        updated = {pod["metadata"]["uid"]: pod["spec"]["containers"][0]["image"] for pod in shop.pods().values()}
+        assert [image.endswith("-r2") for image in updated.values()] == [True, True]
+        reader.run("dockerImage-")
+        assert {pod["metadata"]["uid"] for pod in shop.pods().values()} == updated.keys()
 
 
 def test_upgrades() -> None:
