@@ -5,7 +5,6 @@ from __future__ import annotations
 import secrets
 import sys
 from collections.abc import Iterator
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +12,7 @@ import pytest
 
 from tests.support.host.addresses import free_port, own_address
 from tests.support.host.polling import eventually
+from tests.support.host.schedules import lasting_today
 from tests.support.host.system_processes import Process
 from tests.support.kube.kubeservers import KubeServer
 
@@ -133,7 +133,7 @@ def test_both_operators_answer_and_a_missing_one_blocks_no_request(herd: Herd) -
     assert herd.server.call("DELETE", path).code == 200
 
     assert herd.create("acid-good", "two")[0] == 201
-    today = datetime.now(UTC).date().isoformat()
+    today = lasting_today()
     refused = herd.server.call("DELETE", f"{herd.clusters}/acid-good")
     assert refused.code == 403
     assert f"delete-date={today}" in refused.body["message"]

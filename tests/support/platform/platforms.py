@@ -17,7 +17,6 @@ import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, ClassVar
 from urllib.parse import urlsplit
@@ -173,11 +172,6 @@ class Platform(ABC):
         """Change the OperatorConfiguration under the running operator."""
         path = f"{self.api.root('acid.zalan.do/v1')}/operatorconfigurations/{CONFIGURATION}"
         self.api.merge(path, {"configuration": configuration})
-
-    @staticmethod
-    def today() -> str:
-        """Return today's date in UTC, as delete protection requires it."""
-        return datetime.now(UTC).strftime("%Y-%m-%d")
 
     def another_operator(self, name: str) -> Process:
         """Return another candidate for the Lease, not started yet."""

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from tests.support.host.schedules import lasting_today
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually
 
@@ -238,7 +239,7 @@ def test_deletion_protection(bare: Platform, single: Cluster) -> None:
     pods, body = single.uids(), single.resource
     bare.api.call("DELETE", single.path)
     eventually(lambda: bare.api.find(single.path) is None, "the resource is gone")
-    marks = {"delete-date": bare.today(), "delete-clustername": single.name}
+    marks = {"delete-date": lasting_today(), "delete-clustername": single.name}
     metadata = {"name": single.name, "annotations": marks}
     body = {"apiVersion": body["apiVersion"], "kind": body["kind"], "metadata": metadata, "spec": body["spec"]}
     bare.api.call("POST", single.resources, body)

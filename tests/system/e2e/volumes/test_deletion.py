@@ -8,6 +8,7 @@ from itertools import pairwise
 
 import pytest
 
+from tests.support.host.schedules import lasting_today
 from tests.support.kube.operation_objects import ask
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually
@@ -59,7 +60,7 @@ def delete(machine: Platform, cluster: Cluster) -> str:
 
 def allow(machine: Platform, cluster: Cluster) -> None:
     """The annotations that the configuration asks for."""
-    machine.api.merge(cluster.path, {"metadata": {"annotations": {DATE: machine.today(), NAME: cluster.name}}})
+    machine.api.merge(cluster.path, {"metadata": {"annotations": {DATE: lasting_today(), NAME: cluster.name}}})
 
 
 def test_order_of_children(machine: Platform, pair: Cluster) -> None:
