@@ -16,6 +16,7 @@ MARK = re.compile(r"^ *# (Needs .+)", re.MULTILINE)
 PART_OF_A_POD = "a part of a pod, which tests/docs/test_blocks.py validates"
 NOT_RUN = {
     ("applications.md", ""): "run by tests/system/e2e/applications",
+    ("availability.md", "Still missing"): "tests/system/e2e/failover/test_replaced_data.py loses these volumes",
     ("connect.md", "new Pool"): "tests/support/clients/drivers/writer.js has these settings",
     ("console.md", "impersonate:"): "rendered by tests/system/chart/test_templates.py",
     ("clones.md", "secretKeyRef"): PART_OF_A_POD,

@@ -77,7 +77,7 @@ def test_backup() -> None:
         reader.delete("acid-shop-then")
         reader.run("--in-place")
         assert reader.sql(count) == 3
-        reader.run("--back")
+        reader.run("the previous data again")
         assert reader.sql(count) == 0
         reader.compare("passed over a backup", from_a_damaged_archive)
 

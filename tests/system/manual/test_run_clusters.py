@@ -202,7 +202,8 @@ def test_upgrades() -> None:
     with reading("upgrades.md") as reader:
         reader.create(**PLAIN, numberOfInstances=2, postgresql={"version": "17"})
         reader.sql(orders(3))
-        for step, expected in {"--check": 17, "--to 18": 18, "--back": 17, "--confirm": 17, "--all": 18}.items():
+        steps = {"--check": 17, "--to 18": 18, "# roll back": 17, "# delete the previous": 17, "--all": 18}
+        for step, expected in steps.items():
             reader.run(step)
             assert (reader.sql(major), reader.sql(COUNT)) == (expected, 3)
 
