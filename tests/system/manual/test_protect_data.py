@@ -62,7 +62,7 @@ def test_backup() -> None:
         reader.wait_for_condition("BackedUp")
         reader.sql(orders(3), user="shop_owner_user")  # after the first backup, so that its replay has a commit
         reader.run("pgherd backup ")
-        reader.replacements["13:57:40"] = passed_second().isoformat()
+        reader.replacements["--at 13:57:40"] = f"--at {passed_second().isoformat()}"
         reader.sql("DROP TABLE data.orders")
 
         assert " 3\n" in reader.run("pgherd psql", typing=f"{count};\n")
