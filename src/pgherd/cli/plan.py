@@ -18,7 +18,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.preview import ClusterPreview, Scenario, preview_cluster
 from pgherd.errors import Invalid, KubernetesError, ManifestError, PgherdError
 from pgherd.facts.differences import differences
-from pgherd.forecast.durations import in_words
+from pgherd.forecast.durations import in_words, roughly
 from pgherd.forecast.forecast import Forecast, ForecastStep
 from pgherd.forecast.similar_steps import similar_steps
 from pgherd.kube.resources import resource_of
@@ -188,16 +188,12 @@ def _noticed(facts: Mapping[str, Any]) -> str:
     counts = {**facts["impacts"], "revoked privileges": facts["revocations"]}
     noticed = ", ".join(f"{describe_impact(impact)} ({count})" for impact, count in counts.items() if count)
     ends = facts["writePause"] and {Impact.NO_MEMBERS, Impact.NO_STANDBY, Impact.READ_ONLY}.isdisjoint(facts["impacts"])
-    pause = f"; writes pause for about {in_words(facts['writePause'])}" if ends else ""
-    length = f"all steps together take {_roughly(facts['seconds'])}"
+    pause = f"; writes pause for {roughly(facts['writePause'])}" if ends else ""
+    length = f"all steps together take {roughly(facts['seconds'])}"
     if facts.get("faults") and not noticed:
         return f"the plan is incomplete because of the errors below; {length}"
     nothing = " nothing of the steps, but see the warnings" if facts.get("dangerous") else " nothing"
     return f"clients notice{f': {noticed}{pause}' if noticed else nothing}; {length}"
-
-
-def _roughly(seconds: float) -> str:
-    return "less than 1 s" if seconds < 1 else f"about {in_words(seconds)}"
 
 
 def _faults(result: ClusterPreview, plan: Plan) -> list[str]:
@@ -282,7 +278,7 @@ def print_plan(facts: dict[str, Any], options: PlanOptions) -> None:
             impact = "" if step["impact"] == Impact.NONE else f"   [{step['impact']}]"
             output.say(f"{step['number']:>2}  {step['step']}{impact}", style="bold")
             output.say(f"    because {step['reason']}")
-            output.say(f"    takes {_roughly(step['seconds'])}")
+            output.say(f"    takes {roughly(step['seconds'])}")
             for change in step["changes"]:
                 output.say(f"      {change}")
     else:

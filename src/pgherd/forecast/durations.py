@@ -108,3 +108,8 @@ def in_words(seconds: float) -> str:
     if seconds < 90:
         return f"{seconds:.0f} s"
     return f"{seconds / 60:.0f} min" if seconds < 5400 else f"{seconds / 3600:.1f} h"
+
+
+def roughly(seconds: float) -> str:
+    """Format an estimate for a sentence: ``about 5 s``, ``less than 1 s``."""
+    return "less than 1 s" if seconds < 1 else f"about {in_words(seconds)}"

@@ -8,7 +8,7 @@ from typing import Any
 from pgherd.client.views.preview import ClusterPreview
 from pgherd.facts.key import Key
 from pgherd.facts.verdicts import Outcome, Scope, Verdicts
-from pgherd.forecast.durations import in_words
+from pgherd.forecast.durations import roughly
 from pgherd.forecast.forecast import Forecast
 from pgherd.plan.steps import Impact
 from pgherd.ui.lanes import lanes
@@ -45,7 +45,7 @@ def promise(forecast: Forecast) -> str:
     """Summarise the client impact in two sentences at most."""
     pauses = sum(item.step.impact.pauses_writes for item in forecast.steps)
     lost = [item.step for item in forecast.steps if item.step.impact is Impact.DESTROY]
-    writes = f"Writes pause {_times(pauses)}, for about {in_words(forecast.write_pause)}."
+    writes = f"Writes pause {_times(pauses)}, for {roughly(forecast.write_pause)}."
     if not forecast.steps:
         return "Nothing to do." if not forecast.blocked else "Nothing can be done now."
     first = writes if pauses else "Writes will not pause."

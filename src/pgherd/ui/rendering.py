@@ -13,7 +13,7 @@ from pgdiagnosis import units
 from pgherd import __version__
 from pgherd.client.recovery.sizes import shown_data_size
 from pgherd.client.views.members import readable
-from pgherd.forecast.durations import in_words
+from pgherd.forecast.durations import in_words, roughly
 from pgherd.forecast.similar_steps import similar_steps
 from pgherd.history import sentences
 from pgherd.plan.steps import describe_impact
@@ -37,6 +37,7 @@ TEMPLATES.globals.update(
     readable=readable,
     shown_data_size=shown_data_size,
     in_words=in_words,
+    roughly=roughly,
     describe_impact=describe_impact,
     span=span,
     units=units,

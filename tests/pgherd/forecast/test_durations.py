@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Any
 
-from pgherd.forecast.durations import NOTHING_MEASURED, Durations
+from pgherd.forecast.durations import NOTHING_MEASURED, Durations, roughly
 from pgherd.forecast.forecast import Forecast, forecast
 from pgherd.history.durations import measured, pauses
 from pgherd.history.ledger import Entry, RecordedStep
@@ -65,3 +65,7 @@ def test_writes_pause_for_a_part_of_a_step() -> None:
 def test_the_time_of_a_scale_down_is_not_charged_to_other_applied_objects() -> None:
     annotated = {"spec": {"serviceAnnotations": {"stage": "test"}}, "was": {}}
     assert 0 < ahead(Durations({"Apply": 19.0}), **annotated).seconds == ahead(**annotated).seconds
+
+
+def test_a_sentence_has_no_sign_for_less_than():
+    assert [roughly(seconds) for seconds in (0.4, 2.2, 130)] == ["less than 1 s", "about 2 s", "about 2 min"]

@@ -73,7 +73,7 @@ def test_the_preview_matches_what_happens(visitor: Visitor, two: Cluster) -> Non
     text = manifest.input_value()
     manifest.fill(f"{text}  env: [{{name: TZ, value: UTC}}]\n")
     page.get_by_role("button", name="Review the plan").click()
-    expect(page.get_by_role("heading", level=1)).to_contain_text("Writes pause once, for about")
+    expect(page.get_by_role("heading", level=1)).to_contain_text("Writes pause once, for ")
     picture(page, "plan")
     before = {pod["metadata"]["uid"] for pod in two.pods().values()}
     page.get_by_role("button", name="Apply 1 change").click()

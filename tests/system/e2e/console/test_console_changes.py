@@ -18,7 +18,7 @@ from zoneinfo import ZoneInfo
 import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
-from pgherd.forecast.durations import in_words
+from pgherd.forecast.durations import roughly
 from pgherd.history.pages import history_of, load
 from pgherd.history.sentences import deviations, reason
 from tests.support.clients.attached import WRITE, Attached
@@ -143,7 +143,7 @@ def test_a_form_predicts_the_client_impact(visitor: Visitor, shop: Cluster) -> N
     edit = path(shop, "/edit")
     assert any(is_pause_measured_well(visitor.open(edit), shop, f"{999 - number}Mi") for number in range(5))
     usual = median(entry.paused for entry in shop.history() if entry.paused)
-    expect(lower_memory(visitor.open(edit), "990Mi")).to_contain_text(f"for about {in_words(usual)}.")
+    expect(lower_memory(visitor.open(edit), "990Mi")).to_contain_text(f"for {roughly(usual)}.")
 
 
 def test_a_comment_stays_and_one_line_changes(visitor: Visitor, shop: Cluster) -> None:
