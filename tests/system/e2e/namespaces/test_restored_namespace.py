@@ -225,21 +225,24 @@ def test_a_damaged_first_volume_leaves_a_cure(place, tmp_path):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("change", [("restore", "--at", "latest", "--in-place"), ("upgrade", "--to", "18")])
-def test_a_rollback_in_a_copy_does_not_use_the_original_s_slots(place, tmp_path, change):
-    original = start_original(place, members=1, postgresql={"version": "17"})
+@pytest.mark.parametrize(
+    ("change", "members"), [(("restore", "--at", "latest", "--in-place"), 1), (("upgrade", "--to", "18"), 2)]
+)
+def test_a_rollback_in_a_copy_does_not_use_the_original_s_slots(place, tmp_path, change, members):
+    """After an upgrade in place, only a replica keeps the previous data."""
+    original = start_original(place, members=members, postgresql={"version": "17"})
     command(place, *change, NAME, "-n", "shop")
-    original.wait_settled(members=1)
+    original.wait_settled(members=members)
     backup, _ = back_up(place, original, tmp_path)
     backup.restore(place.api)
     copy = Cluster(place.api, NAME)
-    copy.wait_settled(members=1)
+    copy.wait_settled(members=members)
     command(place, change[0], NAME, "--back")
     assert eventually(lambda: copy.ask(SUBSCRIPTION), "it admits clients") == ["false", None]
     assert copy.ask(JOBS) == "off"
-    assert not any("publisher" in line for line in lines_since_the_last_start(place))
+    assert not any("publisher" in line for line in lines_since_the_last_start(place, copy.primary()))
 
 
-def lines_since_the_last_start(place):
-    logs = sorted((place.volume(f"{NAME}-0") / "pgroot/pg_log").glob("*.csv"), key=lambda file: file.stat().st_mtime)
+def lines_since_the_last_start(place, member):
+    logs = sorted((place.volume(member) / "pgroot/pg_log").glob("*.csv"), key=lambda file: file.stat().st_mtime)
     return logs[-1].read_text().rpartition("starting PostgreSQL")[2].splitlines()
