@@ -20,7 +20,7 @@ HOLD = Path(__file__).parents[1] / "interruptions/in_pod"
 """Lets a pod wait in the phase of its journal that the file ``hold-journal`` names."""
 
 
-@pytest.mark.needs("processes")
+@pytest.mark.needs("folders", "processes")
 def test_the_status_moves_during_a_switch_whose_wait_ends_with_its_member(
     shared: Platform, new_cluster: Callable[[], Cluster]
 ) -> None:
