@@ -54,7 +54,7 @@ def test_a_replica_with_a_torn_data_directory(pods: Pods, what: str) -> None:
 
 @pytest.mark.long
 def test_an_interrupted_copy_and_an_unused_slot(pods: Pods) -> None:
-    """A member dies during its initial copy and starts over. A leftover slot retains no WAL."""
+    """A member dies during its initial copy and starts over. A leftover slot ends with the next restart."""
     first, second = (pods.make(f"halfway-{number}", 18) for number in (0, 1))
     first.start()
     wait("the first leads", first.is_primary, first)
@@ -66,5 +66,7 @@ def test_an_interrupted_copy_and_an_unused_slot(pods: Pods) -> None:
     second.start()
     wait("the second streams", second.is_streaming, first, second)
     wait("it has the leader's rows", lambda: second.sql(COUNT) == "100000", first, second)
+    # Patroni notices an unknown slot only when it reads all slots again.
+    assert first.steer("POST", "restart", {}, password=first.api_password) == 200
     left = "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'left_over'"
     wait("the slot is gone", lambda: first.sql(left) == "0", first)
