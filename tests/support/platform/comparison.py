@@ -34,7 +34,8 @@ TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")
 OF_OPERATION = "(PostgresOperation "
 """Precedes the name of the operation that a step belongs to."""
 ROUTINE = re.compile(
-    r"set the phase to |record the resize |\w+ Secret/\S+-last-working$"
+    r"set the phase to |record the (?:resize|previous data) |remove the finalizer on PostgresOperation/"
+    r"|\w+ Secret/\S+-last-working$"
     r"|reload PgBouncer in \S+ \((?: ?(?:writable|drain_seconds)=\w+)+\)$"
 )
 """Matches the steps that a forecast omits."""

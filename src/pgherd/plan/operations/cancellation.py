@@ -21,7 +21,7 @@ from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import SILENT_FOR, is_silent, only_checks
 from pgherd.plan.operations.progress import RECHECK
-from pgherd.plan.operations.steps import GiveUp
+from pgherd.plan.operations.steps import GiveUp, ReleaseOperation
 from pgherd.plan.steps import PatchObject, Step, Wait
 from pgjobs import UPGRADE, Goal, Phase, Report, Request, annotation_of, earlier_reports
 
@@ -71,7 +71,7 @@ def release_operation(view: View, reason: str) -> Iterator[PatchObject]:
     """Remove the finalizer, if the object has it."""
     metadata = view.metadata
     if FINALIZER in metadata.finalizers:
-        yield PatchObject(
+        yield ReleaseOperation(
             reason=reason,
             kind=KIND,
             namespace=metadata.namespace,

@@ -47,6 +47,14 @@ class ProtectOperation(PatchObject):
         return self.notes_progress
 
 
+class ReleaseOperation(PatchObject):
+    """Remove the finalizer of an operation. That is no change of its own."""
+
+    @property
+    def is_routine(self) -> bool:
+        return True
+
+
 @dataclass(frozen=True, kw_only=True)
 class ForOperation(Step):
     """``step``, done because a ``PostgresOperation`` needs it.
