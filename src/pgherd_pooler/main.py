@@ -37,7 +37,7 @@ SERVER_TIMEOUT = 20
 SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD)
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
 CHECK_INTERVAL = 10.0
-STOP_DELAY, LOCAL_STOP_DELAY = 3.0, 0.2
+STOP_DELAY, LOCAL_STOP_DELAY = 3.0, 1.0
 """Seconds until Services stop routing to this pod: on Kubernetes, and under localkube."""
 POLL_INTERVAL = 0.5
 
