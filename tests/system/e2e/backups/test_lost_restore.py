@@ -16,7 +16,7 @@ from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import eventually, platform
 from tests.system.e2e.commands import done, pgherd
 
-pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes")]
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("folders", "processes")]
 
 ROWS = "SELECT count(*) FROM orders"
 
