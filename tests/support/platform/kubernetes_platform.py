@@ -220,7 +220,7 @@ def _namespace(configuration: Mapping[str, Any], rights: Callable[..., Granted])
         "connection_pooler": {"connection_pooler_image": image("pooler")},
         "logical_backup": {"logical_backup_docker_image": image("postgres")},
     }
-    whole = merged(merged({**images, **CONFIGURATION}, own), configuration)
+    whole = merged(merged(merged(images, CONFIGURATION), own), configuration)
     granted = rights(f"pgherd-{api.namespace}", api.namespace, whole, OBJECT)
     made = KubernetesPlatform(home, api, operator, Account(api, granted, audit_log(), enforced=True))
     namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": api.namespace}}
