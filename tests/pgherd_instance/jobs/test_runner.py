@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import os
 import signal
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.support.servers.postgresql_server import binaries
+from tests.support.suite.tiers import long_cases
 
 pytestmark = pytest.mark.cluster
 
@@ -40,6 +42,16 @@ def replace_pod(pods: Pods, pod: Pod) -> None:
     pods.api.call("PATCH", f"pods/{pod.name}", {"metadata": {"annotations": {REPORT: None}}})
     assert report(pods, pod) == {}
     pod.start()
+
+
+def suspend_server(data):
+    """Suspend the server of this directory, and return its PID; None if there is none."""
+    try:
+        pid = abs(int((data / "postmaster.pid").read_text().split()[0]))  # a server for a single user negates it
+        os.kill(pid, signal.SIGSTOP)
+    except (OSError, IndexError):
+        return None
+    return pid
 
 
 def test_a_job_runs_once_and_its_report_outlives_the_pod(pods: Pods) -> None:
@@ -95,3 +107,22 @@ def test_a_job_waits_for_its_goal_and_starts_again_in_a_new_pod(pods: Pods) -> N
     wait("all is done", lambda: report(pods, pod)["phase"] == "done", pod)
     assert pod.sql("SHOW server_version_num").startswith("18")
     assert submit(pod, **prepare) == {"result": False}
+
+
+@pytest.mark.parametrize("program", ["bin/initdb", *long_cases("bin/pg_upgrade")])
+def test_a_cancellation_ends_the_server_that_a_program_has_started(pods, program):
+    """It would otherwise write to the new data during its deletion."""
+    pod = pods.make("cancel-0", 17, KUBERNETES_USE_CONFIGMAPS="true")
+    (pod.root / "usr/lib/postgresql/18").symlink_to(binaries(18))
+    pod.start()
+    wait("it has the leader lock", pod.is_primary, pod)
+    new, job = pod.data.with_name("data_new"), {"kind": "upgrade", "id": "a/1"}
+    assert submit(pod, **job, goal="prepare", arguments={"version": "18", "members": 1}) == {"result": True}
+    # The server of pg_upgrade runs too briefly for the pauses of `wait`.
+    while not (pod.running(program) and (pid := suspend_server(new))):
+        assert report(pods, pod)["phase"] == "check"
+    assert submit(pod, **job, goal="cancel") == {"result": True}
+    wait("it has failed", lambda: report(pods, pod)["phase"] == "failed", pod)
+    assert report(pods, pod)["message"] == "the operation was cancelled"
+    assert not Path(f"/proc/{pid}/cwd").exists()
+    assert not new.exists()

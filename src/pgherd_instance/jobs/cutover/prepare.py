@@ -17,8 +17,10 @@ from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.runner import Job, JobType
+from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.system import process_group
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import major_of
 from pgjobs import InvalidArguments, Phase
@@ -48,6 +50,8 @@ def _run(prepare: Prepare, job: Job) -> None:
         prepare(job, Journal(journal.Phase.PAUSE, version, version, members=members, operation=job.request.id))
     except (_Cancelled, InstanceError, InvalidArguments, psycopg.Error, OSError) as error:
         _ignore_cancellations()
+        if isinstance(error, _Cancelled):
+            _stop_programs(layout)
         # The next restore continues one that has failed.
         if isinstance(error, _Cancelled) or not layout.has_unfinished_restore():
             delete_scratch(layout.new)
@@ -69,6 +73,16 @@ def _ignore_cancellations() -> None:
     The programs that the cleanup starts would inherit ``SIG_IGN``.
     """
     signal.signal(signal.SIGTERM, lambda *_: None)
+
+
+def _stop_programs(layout: InstanceLayout) -> None:
+    """Stop what still writes to the new data, so that it can be deleted.
+
+    A cancellation kills only the program that the job waits for. ``initdb`` leaves a backend behind, and ``pg_upgrade``
+    a server in its own session.
+    """
+    process_group.kill_others()
+    postmaster.stop(layout.new)
 
 
 def _end_interrupted(layout: InstanceLayout, dcs: Dcs) -> None:
