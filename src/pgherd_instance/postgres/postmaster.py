@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from pgarchive.stall import StallLimit
+from pgherd_instance.system import processes
 
 # Must fit in the watchdog's ``SAFETY_MARGIN``. No session continues after SIGQUIT, so a process that is still alive
 # after this time is stopped or blocked on I/O.
@@ -54,12 +55,14 @@ def socket_directory(data: Path) -> str:
 def checkpoint_progress(data: Path) -> list[str] | None:
     """Return a value that changes while the checkpointer writes or flushes files; None if unknown."""
     server = find(data)
-    for pid in children(server) if server else ():
+    for pid in processes.children(server) if server else ():
         process = Path(f"/proc/{pid}")
         with contextlib.suppress(OSError):
             if re.search(rb": checkpointer\b", (process / "cmdline").read_bytes()):
                 # A flush shows only as another wait for the disk.
-                text = (process / "io").read_text() + ((process / "status").read_text() if state(pid) == "D" else "")
+                text = (process / "io").read_text() + (
+                    (process / "status").read_text() if processes.state(pid) == "D" else ""
+                )
                 return re.findall(r"^(?:wchar|voluntary_ctxt_switches):.*", text, re.MULTILINE)
     return None
 
@@ -104,7 +107,7 @@ def stop(data: Path, *, gently: bool = False) -> bool:
     if _has_ended(pid, data, IMMEDIATE_SHUTDOWN):
         return True
     # Backends would survive the postmaster, so kill them too.
-    _send(signal.SIGKILL, [pid, *children(pid)])
+    _send(signal.SIGKILL, [pid, *processes.children(pid)])
     _has_ended(pid, data, IMMEDIATE_SHUTDOWN)
     return True
 
@@ -115,30 +118,10 @@ def _send(number: int, pids: Iterable[int]) -> None:
             os.kill(pid, number)
 
 
-def children(parent: int) -> list[int]:
-    """Return the PIDs of a process's children."""
-    pids = []
-    for entry in Path("/proc").iterdir():
-        if entry.name.isdecimal():
-            with contextlib.suppress(OSError, IndexError, ValueError):
-                fields = (entry / "stat").read_text().rpartition(")")[2].split()
-                if int(fields[1]) == parent:
-                    pids.append(int(entry.name))
-    return pids
-
-
 def _has_ended(pid: int, data: Path, seconds: float, progress: Callable[[], object] = lambda: None) -> bool:
     limit = StallLimit(seconds, progress)
-    while find(data) == pid and state(pid) not in ("", "Z"):
+    while find(data) == pid and processes.state(pid) not in ("", "Z"):
         if limit.is_reached():
             return False
         time.sleep(0.02)
     return True
-
-
-def state(pid: int) -> str:
-    """Return the letter of proc_pid_stat(5), such as ``T`` for stopped or ``Z`` for a zombie; empty if it is gone."""
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
-    except OSError:
-        return ""

@@ -25,7 +25,7 @@ from pgarchive.durability import has_syncfs
 from pgarchive.names import Segment
 from pgarchive.progress import Progress
 from pgherd_instance.postgres import postmaster
-from pgherd_instance.system import tablespaces, threads
+from pgherd_instance.system import processes, tablespaces, threads
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.signals import bound_to_this
 from pgherd_instance.system.volume import major_of
@@ -295,7 +295,7 @@ def reporting_progress(data: Path, choice: Choice) -> Iterator[None]:
 def current_segment(data: Path) -> str | None:
     """Return the name of the WAL file that the server on ``data`` replays or waits for."""
     server = postmaster.find(data)
-    for pid in postmaster.children(server) if server else ():
+    for pid in processes.children(server) if server else ():
         with contextlib.suppress(OSError):
             if title := RECOVERING.search(Path(f"/proc/{pid}/cmdline").read_bytes()):
                 return title[1].decode()

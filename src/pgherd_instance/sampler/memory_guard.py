@@ -26,6 +26,7 @@ from pgherd_instance.postgres import postmaster
 from pgherd_instance.sampler import files
 from pgherd_instance.sampler.crowding import Crowding
 from pgherd_instance.sampler.host import ControlGroup, client_role, is_backup, private_memory
+from pgherd_instance.system import processes
 
 logger = logging.getLogger(__name__)
 
@@ -129,4 +130,4 @@ def _children(parent: int) -> list[int]:
     try:
         return [int(pid) for pid in Path(f"/proc/{parent}/task/{parent}/children").read_text().split()]
     except OSError:
-        return postmaster.children(parent)
+        return processes.children(parent)

@@ -34,7 +34,7 @@ from pgherd_instance import LOG_FORMAT
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.supervisor import helper_processes
 from pgherd_instance.supervisor.helper_processes import Checkpoint, Helper
-from pgherd_instance.system import children, reexec, signals, termination_log, volume_lock, watchdog
+from pgherd_instance.system import children, processes, reexec, signals, termination_log, volume_lock, watchdog
 from pgherd_instance.system.signals import STOP, bound_to_this
 from pgherd_instance.system.volume import VolumeLayout
 
@@ -180,7 +180,7 @@ def _stop_remaining(data: Path, *, gently: bool) -> None:
     if postmaster.stop(data, gently=gently):
         logger.warning("PostgreSQL was still running without Patroni and has been stopped")
     deadline = time.monotonic() + KILL_TIMEOUT
-    while remaining := postmaster.children(os.getpid()):
+    while remaining := processes.children(os.getpid()):
         for pid in remaining:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)

@@ -16,7 +16,7 @@ import psycopg
 import pytest
 
 from pgdiagnosis.causes import Kind
-from pgherd_instance.postgres.postmaster import children
+from pgherd_instance.system.processes import children
 from tests.pgherd_instance.sampler.shops import Shop
 from tests.support.host.addresses import free_address, free_port
 from tests.support.host.polling import eventually

@@ -20,7 +20,7 @@ from pgherd_instance.jobs.runner import Job, JobType
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.system import process_group
+from pgherd_instance.system import processes
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import major_of
 from pgjobs import InvalidArguments, Phase
@@ -81,7 +81,7 @@ def _stop_programs(layout: InstanceLayout) -> None:
     A cancellation kills only the program that the job waits for. ``initdb`` leaves a backend behind, and ``pg_upgrade``
     a server in its own session.
     """
-    process_group.kill_others()
+    processes.kill_rest_of_group()
     postmaster.stop(layout.new)
 
 

@@ -9,7 +9,6 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import replace
-from pathlib import Path
 from typing import Protocol
 
 import pgjobs
@@ -23,7 +22,7 @@ from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import postmaster, sessions
 from pgherd_instance.postgres.data_directory import identifier
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.system import threads
+from pgherd_instance.system import processes, threads
 from pgjobs import Goal
 
 PAUSED_WITHIN = 60.0
@@ -122,4 +121,4 @@ def _wait_until_all_paused(dcs: Dcs) -> None:
 def _main_program(layout: InstanceLayout) -> int:
     """Return the supervisor's PID. It is the postmaster's parent, because it adopts Patroni's orphans."""
     postmaster = int((layout.data / "postmaster.pid").read_text().split("\n", 1)[0])
-    return int(Path(f"/proc/{postmaster}/stat").read_text().rpartition(")")[2].split()[1])
+    return processes.read(postmaster).parent

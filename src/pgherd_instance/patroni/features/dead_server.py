@@ -29,6 +29,7 @@ from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
 from pgarchive.waiting import within
 from pgherd_instance.postgres import postmaster
+from pgherd_instance.system import processes
 from pgherd_instance.system.patching import Original
 
 logger = logging.getLogger(__name__)
@@ -118,20 +119,20 @@ class Watcher:
                 self._end(pid, reason)
 
     def _why_it_hangs(self, pid: int) -> str:
-        is_stopped = postmaster.state(pid) == "T"
+        is_stopped = processes.state(pid) == "T"
         self._suspicious = self._suspicious + 1 if is_stopped or self._disk.is_busy(self._data) else 0
         if self._suspicious < HANG:
             return ""
         if is_stopped:
             return "its postmaster is stopped"
-        is_waiting = any(postmaster.state(child) == "D" for child in postmaster.children(pid))
+        is_waiting = any(processes.state(child) == "D" for child in processes.children(pid))
         return "its disk completes no write" if is_waiting else ""
 
     def _end(self, pid: int, reason: str) -> None:
         """A process that waits for the disk dies only later, but it runs no further instruction."""
         if self.can_fail_over():
             logger.error("PostgreSQL hangs: %s; killing it, so that a synchronous standby can take over", reason)
-            for process in (*postmaster.children(pid), pid):
+            for process in (*processes.children(pid), pid):
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(process, signal.SIGKILL)
             _has_ended(pid)
@@ -146,7 +147,7 @@ def _has_ended(pid: int) -> bool:
         waiting.register(process, select.POLLIN)
         if not waiting.poll(INTERVAL * 1000):
             return False
-    return within(deadline - time.monotonic(), lambda: not postmaster.state(pid), pause=0.02)
+    return within(deadline - time.monotonic(), lambda: not processes.state(pid), pause=0.02)
 
 
 def start_watcher(initialize: Original, ha: Any, *arguments: Any) -> None:

@@ -23,6 +23,7 @@ from patroni.psycopg import Error as QueryError
 
 from pgarchive.waiting import attempts
 from pgherd_instance.postgres import postmaster
+from pgherd_instance.system import processes
 from pgherd_instance.system.patching import Original, wrap
 
 QUICK_START, POLL_INTERVAL = 2.0, 0.02
@@ -98,6 +99,6 @@ def _lacks_standbys(ha: Any) -> bool:
 
 def _wake_recovery(parent: int) -> None:
     """Signal only the startup process. A reload of the whole server would be logged, and reach every session."""
-    for child in postmaster.children(parent):
+    for child in processes.children(parent):
         if b": startup" in Path(f"/proc/{child}/cmdline").read_bytes():
             os.kill(child, signal.SIGHUP)

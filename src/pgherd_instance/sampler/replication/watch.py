@@ -19,7 +19,7 @@ from pgherd_instance.sampler.replication import stream
 from pgherd_instance.sampler.replication.reading import QUERY, Obstacle, Offer, Reading
 from pgherd_instance.sampler.replication.verdict import ArchiveActivity, Verdict, mode_of
 from pgherd_instance.sampler.server import Connection, Unavailable
-from pgherd_instance.system import whole_files
+from pgherd_instance.system import processes, whole_files
 from pgherd_instance.system.volume import KEPT_END
 from pgjobs.replication import Cause, Mode, Report
 
@@ -106,7 +106,6 @@ class Watch:
 def _suspended(reading: Reading) -> str:
     """Name the process of the replication that a signal or a debugger has stopped; empty if there is none."""
     for name, process in (("the startup process", reading.startup), ("the WAL receiver", reading.receiver)):
-        with contextlib.suppress(OSError):
-            if process and Path(f"/proc/{process.pid}/stat").read_text().rpartition(") ")[2].startswith(("T", "t")):
-                return f"{name}, PID {process.pid}"
+        if process and processes.state(process.pid) in ("T", "t"):
+            return f"{name}, PID {process.pid}"
     return ""

@@ -8,7 +8,7 @@ import os
 import signal
 from collections.abc import Iterator
 
-from pgherd_instance.postgres import postmaster
+from pgherd_instance.system import processes
 from tests.pgherd_instance.jobs.upgrade.upgrades import LOGICAL, TARGET, cluster, report
 from tests.pgherd_instance.pods import Pod, Pods, wait
 
@@ -19,7 +19,7 @@ def slow_checkpoint(pod: Pod) -> Iterator[None]:
     checkpointer = int(pod.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
     os.kill(checkpointer, signal.SIGSTOP)
     try:
-        wait("it has stopped", lambda: postmaster.state(checkpointer) == "T", pod)
+        wait("it has stopped", lambda: processes.state(checkpointer) == "T", pod)
         yield
     finally:
         os.kill(checkpointer, signal.SIGCONT)

@@ -22,6 +22,7 @@ from pgherd_instance.generations import standby_copy
 from pgherd_instance.jobs.logical_upgrade import preparation
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.system import processes
 from pgherd_instance.system.lock import COPY
 from pgherd_instance.system.volume import VolumeLayout
 from tests.pgherd_instance.jobs.upgrade.upgrades import (
@@ -335,7 +336,7 @@ def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
             pod.sql("CREATE TABLE more (id int)")
         assert "DDL is not allowed while PostgreSQL is being upgraded: public.more" in refusal.value.stderr
         pod.sql("CREATE TEMP TABLE mine AS SELECT 1; DROP TABLE mine")
-        for pid in postmaster.children(preparation.pid):
+        for pid in processes.children(preparation.pid):
             os.kill(pid, signal.SIGKILL)
         preparation.kill()
         preparation.wait()

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.postgres.postmaster import children
+from pgherd_instance.system.processes import children
 from tests.pgherd_instance.members import two_members
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.support.host.system_processes import command_lines, signal_all
