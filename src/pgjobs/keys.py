@@ -234,6 +234,12 @@ SOURCE_IS_GONE = _annotation(
     _COMMAND,
     "Confirms that a silent source is gone. Each confirmation has a new value.",
 )
+SLOT_TO_DROP = _annotation(
+    "pgherd.io/slot-to-drop",
+    _CLUSTER,
+    _COMMAND,
+    "During a switch between clusters: the standby cluster, a space, and the slot that it needs until its promotion.",
+)
 CLONE_UNTIL = _annotation(
     "pgherd.io/look-until",
     _CLUSTER,

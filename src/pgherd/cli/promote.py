@@ -181,6 +181,7 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
         promotion = _source_edit(session, await find(session, other), None)
         move = slot_move(demotion.seen, promotion.seen)
         if move is not None:
+            demotion = replace(demotion, patch={**demotion.patch, **move.record})
             promotion = replace(promotion, patch={"spec": {**promotion.patch["spec"], **move.of_standby["spec"]}})
         demotion.announce(output.warn)
         promotion.announce(output.warn)
@@ -192,7 +193,6 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             yes=yes,
         )
         again = f"pgherd switchover {name} --to-cluster {other} -n {session.namespace}"
-        again += f", and then {move.command_for(name)} -n {session.namespace}" if move else ""
         with on_interrupt(
             f"the switchover is incomplete; both clusters may be read-only. To fix: {again}", BaseException
         ):

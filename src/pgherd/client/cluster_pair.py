@@ -11,6 +11,7 @@ from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import read_members
 from pgherd.errors import Forbidden
 from pgherd.facts.config_and_storage import SecretObject
+from pgjobs.keys import SLOT_TO_DROP
 
 LONGEST_SLOT_NAME = 63
 
@@ -19,11 +20,17 @@ LONGEST_SLOT_NAME = 63
 class SlotMove:
     """Replaces the source's slot ``old`` by the slot ``new`` in the promoted cluster, which the source then uses.
 
-    The standby needs the old slot until its promotion. Afterwards, that slot would keep WAL forever.
+    The standby needs the old slot until its promotion. Afterwards, that slot would keep WAL forever. The
+    promotion removes the slot's name from the standby's manifest, so the source records it for a repeated command.
     """
 
+    standby: str
     old: str
     new: str
+
+    @property
+    def record(self) -> Object:
+        return {"metadata": {"annotations": {SLOT_TO_DROP: f"{self.standby} {self.old}"}}}
 
     @property
     def of_standby(self) -> Object:
@@ -31,19 +38,26 @@ class SlotMove:
 
     @property
     def of_source(self) -> Object:
-        return {"spec": {"standby": {"standby_primary_slot_name": self.new}, "patroni": {"slots": {self.old: None}}}}
-
-    def command_for(self, source: str) -> str:
-        """Return the command that has the effect of :attr:`of_source`."""
-        return f"pgherd set {source} standby.standby_primary_slot_name={self.new} patroni.slots.{self.old}-"
+        spec = {"standby": {"standby_primary_slot_name": self.new}, "patroni": {"slots": {self.old: None}}}
+        return {"metadata": {"annotations": {SLOT_TO_DROP: None}}, "spec": spec}
 
 
 def slot_move(source: Object, standby: Object) -> SlotMove | None:
     """Return the move, or None if the standby uses no slot that the source's manifest declares."""
-    old = at_path(standby, ".spec.standby.standby_primary_slot_name")
+    name = standby["metadata"]["name"]
+    if section := standby["spec"].get("standby"):
+        old = section.get("standby_primary_slot_name")
+    else:
+        old = _recorded_slot(source, name)
     if old not in (at_path(source, ".spec.patroni.slots") or {}):
         return None
-    return SlotMove(old, source["metadata"]["name"].replace("-", "_")[:LONGEST_SLOT_NAME])
+    return SlotMove(name, old, source["metadata"]["name"].replace("-", "_")[:LONGEST_SLOT_NAME])
+
+
+def _recorded_slot(source: Object, standby: str) -> str | None:
+    record = str((source["metadata"].get("annotations") or {}).get(SLOT_TO_DROP, ""))
+    user, _, slot = record.partition(" ")
+    return slot if user == standby else None
 
 
 async def password_warnings(session: ReadingSession, source: str, standby: str) -> list[str]:

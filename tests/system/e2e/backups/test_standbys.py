@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import subprocess
 from collections.abc import Callable
 
 import pytest
 
+from pgjobs.keys import SLOT_TO_DROP
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
 from tests.system.e2e.commands import command, done
@@ -46,8 +48,14 @@ def test_a_switch_moves_the_slot_and_names_the_passwords_that_change(
     eventually(lambda: slots(standby) == {source.name.replace("-", "_"): True}, "the previous source uses a slot")
     eventually(lambda: slots(source) == {}, "no slot keeps WAL in the previous source")
 
-    command(shared, "switchover", standby.name, "--to-cluster", source.name)
+    back = ("switchover", standby.name, "--to-cluster", source.name)
+    with subprocess.Popen([*shared.program, *back, "--yes"]) as killed:
+        eventually(lambda: "standby" not in source.resource["spec"], "the promotion is requested")
+        killed.kill()
+    assert standby.resource["spec"]["patroni"]["slots"], "the command was killed before its last step"
+    command(shared, *back)
 
+    assert SLOT_TO_DROP not in standby.resource["metadata"].get("annotations", {})
     eventually(lambda: slots(source) == {standby.name.replace("-", "_"): True}, "the standby uses a slot again")
     eventually(lambda: slots(standby) == {}, "the standby keeps no slot")
     for cluster in (source, standby):
