@@ -126,3 +126,16 @@ def test_a_cancellation_ends_the_server_that_a_program_has_started(pods, program
     assert report(pods, pod)["message"] == "the operation was cancelled"
     assert not Path(f"/proc/{pid}/cwd").exists()
     assert not new.exists()
+
+
+@pytest.mark.long
+def test_a_job_names_new_data_that_it_cannot_delete(pods, tmp_path):
+    pod = pods.make("stays-0", 17, KUBERNETES_USE_CONFIGMAPS="true")
+    (pod.root / "usr/lib/postgresql/18").symlink_to(binaries(18))
+    pod.start()
+    wait("it has the leader lock", pod.is_primary, pod)
+    new = pod.data.with_name("data_new")
+    new.symlink_to(tmp_path / "elsewhere")
+    assert submit(pod, kind="upgrade", id="a/1", goal="prepare", arguments={"version": "18", "members": 1})["result"]
+    wait("it has failed", lambda: report(pods, pod)["phase"] == "failed", pod)
+    assert "data_new was not deleted, and still takes space" in report(pods, pod)["message"]

@@ -52,12 +52,10 @@ def _run(prepare: Prepare, job: Job) -> None:
         _ignore_cancellations()
         if isinstance(error, _Cancelled):
             _stop_programs(layout)
-        # The next restore continues one that has failed.
-        if isinstance(error, _Cancelled) or not layout.has_unfinished_restore():
-            delete_scratch(layout.new)
+        problem = str(error).strip() + _delete_new_data(layout, is_cancelled=isinstance(error, _Cancelled))
         own_extensions.create_again(layout)
-        job.say(Phase.FAILED, str(error).strip())
-        logger.error("%s", error)
+        job.say(Phase.FAILED, problem)
+        logger.error("%s", problem)
 
 
 def _cancelled(*_: object) -> None:
@@ -83,6 +81,17 @@ def _stop_programs(layout: InstanceLayout) -> None:
     """
     processes.kill_rest_of_group()
     postmaster.stop(layout.new)
+
+
+def _delete_new_data(layout: InstanceLayout, *, is_cancelled: bool) -> str:
+    """Return an addition to the job's message if the data stays. The rest of the cleanup must run in any case."""
+    try:
+        # The next restore continues one that has failed.
+        if is_cancelled or not layout.has_unfinished_restore():
+            delete_scratch(layout.new)
+    except (InstanceError, OSError) as error:
+        return f"; {layout.new} was not deleted, and still takes space: {error}"
+    return ""
 
 
 def _end_interrupted(layout: InstanceLayout, dcs: Dcs) -> None:
