@@ -60,9 +60,9 @@ def checkpoint_progress(data: Path) -> list[str] | None:
         with contextlib.suppress(OSError):
             if re.search(rb": checkpointer\b", (process / "cmdline").read_bytes()):
                 # A flush shows only as another wait for the disk.
-                text = (process / "io").read_text() + (
-                    (process / "status").read_text() if processes.state(pid) == "D" else ""
-                )
+                text = (process / "io").read_text()
+                if processes.state(pid) == "D":
+                    text += (process / "status").read_text()
                 return re.findall(r"^(?:wchar|voluntary_ctxt_switches):.*", text, re.MULTILINE)
     return None
 
