@@ -177,7 +177,10 @@ async def roll_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bo
         promised = {"identifier": previous.identifier} if previous is not None and not previous.spare else {}
         if previous is not None and previous.version:
             output.say(f"The previous data of {name} has PostgreSQL {previous.version}.")
-        if members.leader is None or not members.leader.healthy:
+        if not any(read_previous_data(pod.metadata.annotations) for pod in members.pods):
+            output.say(f"No running member of {name} reports previous data.")
+            output.say("If one that is away has it, the rollback loses all writes since the switch.")
+        elif members.leader is None or not members.leader.healthy:
             _tell_unknown_loss(name, previous)
         elif previous is None or not previous.follow:
             await _tell_loss(session, await primary(session, name, members), members.superuser, previous)

@@ -97,5 +97,8 @@ def test_previous_data_survives_a_scale_down_and_a_move_while_its_pod_is_pending
         assert "is given up" in done(place, "restore", cluster.name, "--confirm", "--yes")
         assert recorded(cluster) == ["given up"]
     eventually(lambda: recorded(cluster) == [], "the pod has returned, and deleted the data")
-    assert "no member keeps previous data" in ask(cluster, "Revert", "again")["message"]
+    again = pgherd(place, "restore", cluster.name, "--back", "--yes")
+    assert "no member keeps previous data" in again.stderr
+    assert "reports previous data" in again.stdout
+    assert "counted these" not in again.stdout
     assert cluster.ask(ROWS) == 101
