@@ -58,7 +58,8 @@ def causes_of(ledger: Ledger, resource: PostgresqlResource, plan: Plan, news: Ne
         spec = visible(fields(resource.spec))
         changes = compare("postgresql", {"spec": ledger.spec}, {"spec": spec})
         edits = edits_between(ledger.spec, spec)
-        causes.append(Cause(Origin.MANIFEST, changes, *news.writer, note="" if changes else NOT_SHOWN, edits=edits))
+        writer = _unless_recorded(ledger, news.writer)
+        causes.append(Cause(Origin.MANIFEST, changes, *writer, note="" if changes else NOT_SHOWN, edits=edits))
     elif not ledger.entries and msgspec.json.decode(resource.status) in (None, "", {}, UNPROCESSED):
         created = resource.metadata.creation_timestamp
         at = datetime.fromisoformat(created) if created else None
@@ -66,6 +67,17 @@ def causes_of(ledger: Ledger, resource: PostgresqlResource, plan: Plan, news: Ne
     if news.first and ledger.settings and (changes := compare("", ledger.settings, news.settings)):
         causes.append(Cause(Origin.CONFIGURATION, changes))
     return tuple(causes)
+
+
+def _unless_recorded(ledger: Ledger, writer: tuple[str, datetime | None]) -> tuple[str, datetime | None]:
+    """Return an unknown writer if this one's write explains an earlier change.
+
+    Kubernetes keeps no entry for a manager that has only removed fields, so the newest entry is then an older one.
+    """
+    _, at = writer
+    causes = (cause for entry in ledger.entries for cause in entry.causes)
+    times = (cause.at for cause in causes if cause.at and cause.origin in (Origin.CREATION, Origin.MANIFEST))
+    return ("", None) if at and any(at <= earlier for earlier in times) else writer
 
 
 def handled(ledger: Ledger, resource: PostgresqlResource, settings: Mapping[str, Any]) -> Ledger:
@@ -89,8 +101,8 @@ def settings_of(config: OperatorConfiguration, version: str) -> dict[str, Any]:
 
 
 def last_writer(managed_fields: Sequence[Mapping[str, Any]]) -> tuple[str, datetime | None]:
-    """Return the manager and time of an object's latest change, ignoring its status."""
-    entries = [entry for entry in managed_fields if entry.get("time") and not entry.get("subresource")]
+    """Return the manager and time of the latest write by a manager that owns a part of the spec."""
+    entries = [entry for entry in managed_fields if entry.get("time") and "f:spec" in (entry.get("fieldsV1") or {})]
     newest = max(entries, key=lambda entry: str(entry["time"]), default=None)
     return (str(newest.get("manager", "")), datetime.fromisoformat(newest["time"])) if newest else ("", None)
 

@@ -1,10 +1,11 @@
 from __future__ import annotations
 
 import json
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import msgspec
+import pytest
 from msgspec.structs import replace
 
 from pgherd.columns import UNPROCESSED
@@ -62,14 +63,25 @@ def test_only_a_new_cluster_is_recorded_as_created() -> None:
     assert causes_of(Ledger(), running, NOTHING, News()) == ()
 
 
-def test_the_last_writer_ignores_status_writes() -> None:
+def test_the_last_writer_has_written_the_spec() -> None:
     fields = [
-        {"manager": "kubectl-edit", "time": "2026-12-17T12:00:00Z"},
-        {"manager": "argocd", "time": "2026-12-17T11:00:00Z"},
-        {"manager": "pgherd", "time": "2026-12-17T13:00:00Z", "subresource": "status"},
+        {"manager": "kubectl-edit", "time": "2026-12-17T12:00:00Z", "fieldsV1": {"f:spec": {}}},
+        {"manager": "argocd", "time": "2026-12-17T11:00:00Z", "fieldsV1": {"f:metadata": {}, "f:spec": {}}},
+        {"manager": "pgherd", "time": "2026-12-17T13:00:00Z", "fieldsV1": {"f:status": {}}, "subresource": "status"},
+        {"manager": "kubectl-annotate", "time": "2026-12-17T14:00:00Z", "fieldsV1": {"f:metadata": {}}},
     ]
     assert last_writer(fields) == ("kubectl-edit", AT)
     assert last_writer([]) == ("", None)
+
+
+@pytest.mark.parametrize("origin", [Origin.CREATION, Origin.MANIFEST])
+def test_a_removal_is_not_blamed_on_an_earlier_writer(origin):
+    entries = (replace(ENTRY, causes=(Cause(origin, at=AT),)),)
+    ledger = replace(handled(Ledger(), resource(1, hibernated=True), {}), entries=entries)
+    [removal] = causes_of(ledger, resource(2), NOTHING, News(writer=("argocd", AT)))
+    assert (removal.by, removal.at) == ("", None)
+    [applied] = causes_of(ledger, resource(2), NOTHING, News(writer=("argocd", AT + timedelta(seconds=1))))
+    assert applied.by == "argocd"
 
 
 def test_the_operators_settings_are_a_cause_in_the_first_pass_with_them() -> None:
