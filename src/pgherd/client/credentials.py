@@ -19,8 +19,7 @@ async def credentials(session: ReadingSession, members: Members) -> dict[str, Se
 
     A cluster of the same name in another namespace gives its Secrets the same labels. Those are left out.
     """
-    selector = ",".join(f"{key}={value}" for key, value in sorted(members.labels.items()))
-    objects = await session.kube.list(SECRETS, Selection(session.namespace, selector))
+    objects = await session.kube.list(SECRETS, Selection.with_labels(session.namespace, members.labels))
     return {
         secret.data["username"].reveal(): secret
         for secret in objects

@@ -7,7 +7,7 @@ commands (:mod:`pgherd.kube.plain_connection`) and with the pool that the operat
 from __future__ import annotations
 
 import logging
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
 from typing import TypeVar
 
@@ -34,6 +34,11 @@ class Selection:
     namespace: str = ""
     labels: str = ""
     fields: str = ""
+
+    @classmethod
+    def with_labels(cls, namespace: str, labels: Mapping[str, str]) -> Selection:
+        """Select the objects that have all these labels."""
+        return cls(namespace, ",".join(f"{key}={value}" for key, value in sorted(labels.items())))
 
     @property
     def parameters(self) -> dict[str, str]:

@@ -18,6 +18,7 @@ from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.errors import Forbidden, KubernetesError, PgherdError
 from pgherd.facts.replication import COPY_SWITCHES
 from pgherd.kube.execute import Command, execute
+from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS
 
 _SCRIPT = """
@@ -91,12 +92,11 @@ def _clone_variables(in_manifest: Collection[str], container: Object, names: Col
 
 async def _ask_a_member(session: Session, name: str) -> tuple[Object, list[str]]:
     """Return a member's pod and the output of the script. The output is empty if none can be asked."""
-    pod: dict[str, Any] = {}
+    pod: Object = {}
     try:
-        for row in (await read_members(session, name, ask_patroni=False)).rows:
-            ref = PODS.whole().at(session.namespace, row.name)
+        for pod in await _whole_pods(session, name):
+            ref = PODS.at(session.namespace, pod["metadata"]["name"])
             try:
-                pod = await session.kube.get(ref)
                 done = await execute(session.kube, ref, Command(["sh", "-c", _SCRIPT], CONTAINER, reads=True))
             except Forbidden:
                 raise
@@ -106,3 +106,12 @@ async def _ask_a_member(session: Session, name: str) -> tuple[Object, list[str]]
     except Forbidden as refusal:
         session.unread.add(f"which image {name} runs", refusal)
     return pod, []
+
+
+async def _whole_pods(session: Session, name: str) -> list[Object]:
+    """Return the members' pods from a list, because the Role of ``examples/staging.yaml`` may not get them."""
+    members = await read_members(session, name, ask_patroni=False)
+    if not (names := {row.name for row in members.rows}):
+        return []
+    pods = await session.kube.list(PODS.whole(), Selection.with_labels(session.namespace, members.labels))
+    return [pod for pod in pods if pod["metadata"]["name"] in names]

@@ -144,8 +144,8 @@ async def _labels_and_template(session: ReadingSession, name: str) -> tuple[Mapp
 
 async def pods_of(session: ReadingSession, name: str, labels: Mapping[str, str]) -> list[Pod]:
     """The database pods of a cluster, even after its StatefulSet is deleted."""
-    selection = Selection(session.namespace, ",".join(f"{key}={value}" for key, value in sorted(labels.items())))
-    return [pod for pod in await session.kube.list(PODS, selection) if _belongs(pod, name)]
+    pods = await session.kube.list(PODS, Selection.with_labels(session.namespace, labels))
+    return [pod for pod in pods if _belongs(pod, name)]
 
 
 async def server_version(members: Members) -> ServerVersion | None:

@@ -189,9 +189,9 @@ def _slowness(conditions: Mapping[str, Mapping[str, Any]]) -> str:
 async def _services(session: ReadingSession, members: Members) -> list[dict[str, str]]:
     if not members.labels:
         return []
-    labels = ",".join(f"{key}={value}" for key, value in sorted(members.labels.items()))
+    selection = Selection.with_labels(session.namespace, members.labels)
     services = []
-    for service in await session.kube.list(SERVICES.whole(), Selection(session.namespace, labels)):
+    for service in await session.kube.list(SERVICES.whole(), selection):
         spec = service["spec"]
         outside = [
             ingress.get("ip") or ingress.get("hostname")

@@ -55,8 +55,7 @@ async def read_poolers(session: ReadingSession, cluster: str) -> tuple[PoolerRow
 
 async def _sidecars(session: ReadingSession, service: Mapping[str, Any]) -> PoolerRow:
     """The row for the PgBouncer sidecars behind this Service."""
-    labels = ",".join(f"{key}={value}" for key, value in service["spec"]["selector"].items())
-    pods = await session.kube.list(PODS, Selection(session.namespace, labels))
+    pods = await session.kube.list(PODS, Selection.with_labels(session.namespace, service["spec"]["selector"]))
     ready = sum(pod.ready for pod in pods)
     name, address = service["metadata"]["name"], _address(service["spec"])
     return PoolerRow(name, f"{ready}/{len(pods)}", address, "beside PostgreSQL", starting=not ready)

@@ -116,10 +116,8 @@ async def statefulset(request: PageRequest) -> Any:
 async def pods(request: PageRequest) -> Any:
     """Only their metadata: labels tell the roles."""
     labels = (await _whole(request, STATEFUL_SETS))["spec"]["selector"].get("matchLabels") or {}
-    selector = ",".join(f"{key}={value}" for key, value in sorted(labels.items()))
-    return [
-        pod["metadata"] for pod in await request.kube.list(PODS.whole(), Selection(request.key.namespace, selector))
-    ]
+    pods = await request.kube.list(PODS.whole(), Selection.with_labels(request.key.namespace, labels))
+    return [pod["metadata"] for pod in pods]
 
 
 async def pooler(request: PageRequest) -> Any:
