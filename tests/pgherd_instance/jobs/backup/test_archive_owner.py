@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from pgarchive import holds
 from pgarchive.archive import backups, open_archive
 from tests.pgherd_instance import api_server
 from tests.pgherd_instance.pods import Pod, Pods, running, wait
@@ -37,7 +38,9 @@ def status(pod: Pod) -> dict[str, str]:
 
 
 def files(prefix: dict[str, str]) -> set[str]:
-    return {file.name for file in Path(prefix["WALG_FILE_PREFIX"]).rglob("*")}
+    """Return the names in the archive, without the holds that any reader may set."""
+    found = Path(prefix["WALG_FILE_PREFIX"]).rglob("*")
+    return {file.name for file in found if holds.DIRECTORY not in (file.name, file.parent.name)}
 
 
 def switch(pod: Pod) -> str:
