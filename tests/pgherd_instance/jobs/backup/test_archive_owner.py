@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import holds
 from pgarchive.archive import backups, open_archive
 from tests.pgherd_instance import api_server
 from tests.pgherd_instance.pods import Pod, Pods, running, wait
@@ -38,9 +37,7 @@ def status(pod: Pod) -> dict[str, str]:
 
 
 def files(prefix: dict[str, str]) -> set[str]:
-    """Return the names in the archive, without the holds that any reader may set."""
-    found = Path(prefix["WALG_FILE_PREFIX"]).rglob("*")
-    return {file.name for file in found if holds.DIRECTORY not in (file.name, file.parent.name)}
+    return {file.name for file in Path(prefix["WALG_FILE_PREFIX"]).rglob("*")}
 
 
 def switch(pod: Pod) -> str:
@@ -118,4 +115,5 @@ def test_a_standby_cluster_leaves_an_archive_without_a_record_to_its_source(pods
     standby = pods.make("behind-0", MAJOR, **prefix, STANDBY_WALG_FILE_PREFIX=prefix["WALG_FILE_PREFIX"])
     standby.start()
     wait("the standby reports the conflict", lambda: status(standby).get("conflict"), standby)
-    assert files(prefix) == before
+    holds = {"holds", *(file.name for file in Path(prefix["WALG_FILE_PREFIX"]).glob("holds/*"))}
+    assert files(prefix) - holds == before
