@@ -87,9 +87,8 @@ def _against_the_schema() -> Iterator[Mistake]:
     yield Mistake("tenant-limits", _below("tenants", namespaces=["team-*"], maxPerNamespace=-1, connectionLimit=0))
     yield Mistake("removal-words", _below("removal", roles="delete", databases="delete"))
     yield Mistake("dump-schedule", {"logicalBackupSchedule": "daily"})
-    yield Mistake(
-        "backup-bucket", _below("backup", destination="backups", retain=0, expireEarlierVersions=True), beside=STORE
-    )
+    bucket = _below("backup", destination="backups", retain=0, expireEarlierVersions="yes")
+    yield Mistake("backup-bucket", bucket, beside=STORE)
     offsite = _below("backup.copy", destination="offsite", endpoint="minio:9000", retain=0)
     yield Mistake("copy-bucket", offsite, beside=WITH_COPY)
     yield Mistake("extension-name", {"extensions[0].name": "pg ivm"}, beside=EXTENSION)
