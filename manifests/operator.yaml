@@ -126,6 +126,13 @@ rules:
   - patch
   - delete
 - apiGroups:
+  - discovery.k8s.io
+  resources:
+  - endpointslices
+  verbs:
+  - list
+  - delete
+- apiGroups:
   - ''
   resources:
   - persistentvolumeclaims

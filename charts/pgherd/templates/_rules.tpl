@@ -67,6 +67,10 @@ and patch. Caching it needs list and watch.
 - apiGroups: [""]
   resources: [endpoints]
   verbs: [create, get, list, watch, patch, delete]
+# After a move to Endpoints, Kubernetes keeps the slices of the Service's former selector, which lead to the old pod.
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [list, delete]
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [list, watch, patch, delete]

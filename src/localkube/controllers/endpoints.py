@@ -2,7 +2,8 @@
 
 A Service with a selector gets Endpoints for its pods. Endpoints of other Services are only read: Patroni keeps its
 leader lock in their annotations, and a foreign write would demote the primary. Slices mirror the Endpoints in both
-cases. As in Kubernetes, deleting a Service also deletes its Endpoints.
+cases. As in Kubernetes, deleting a Service also deletes its Endpoints, and removing its selector leaves the slices of
+that selector behind.
 """
 
 from __future__ import annotations
@@ -49,13 +50,14 @@ class Endpoints:
         if service is None:
             if what == "gone" and find(self.api, "endpoints", namespace, name):
                 self.api.delete("endpoints", namespace, name)
-            self._write_slices(namespace, name, [])
+            self._write_slices(namespace, name, [], (OF_PODS, MIRRORED))
             return
         selector = service["spec"].get("selector")
         if selector and service["spec"].get("type") != "ExternalName":
             self._write(service, _subsets(service, self.api.list("pods", namespace, labels=selector)))
         endpoints = find(self.api, "endpoints", namespace, name)
-        self._write_slices(namespace, name, _slices(service, endpoints) if endpoints else [])
+        managers = (OF_PODS, MIRRORED) if selector else (MIRRORED,)
+        self._write_slices(namespace, name, _slices(service, endpoints) if endpoints else [], managers)
 
     def _write(self, service: Object, subsets: list[Object]) -> None:
         meta = service["metadata"]
@@ -66,7 +68,7 @@ class Endpoints:
         elif (existing.get("subsets") or []) != subsets:
             self.api.patch("endpoints", meta["namespace"], meta["name"], {"subsets": subsets or None})
 
-    def _write_slices(self, namespace: str, service: str, desired: list[Object]) -> None:
+    def _write_slices(self, namespace: str, service: str, desired: list[Object], managers: tuple[str, ...]) -> None:
         existing = {s["metadata"]["name"]: s for s in self.api.list(SLICES, namespace, labels={SERVICE_NAME: service})}
         for piece in desired:
             name = piece["metadata"]["name"]
@@ -77,7 +79,7 @@ class Endpoints:
                 change = {field: piece[field] for field in ("endpoints", "ports")}
                 self.api.patch(SLICES, namespace, name, change)
         for name, old in existing.items():
-            if old["metadata"]["labels"].get(MANAGED_BY) in (OF_PODS, MIRRORED):
+            if old["metadata"]["labels"].get(MANAGED_BY) in managers:
                 with contextlib.suppress(Status):
                     self.api.delete(SLICES, namespace, name)
 
@@ -132,7 +134,7 @@ def _slices(service: Object, endpoints: Object) -> list[Object]:
     owner = ("v1", "Service", meta["uid"]) if selected else ("v1", "Endpoints", endpoints["metadata"]["uid"])
     pieces = []
     for number, subset in enumerate(endpoints.get("subsets") or []):
-        digest = hashlib.sha256(f"{meta['uid']} {number}".encode()).hexdigest()[:5]
+        digest = hashlib.sha256(f"{meta['uid']} {selected} {number}".encode()).hexdigest()[:5]
         ready = [_endpoint(address, True) for address in subset.get("addresses") or []]
         unready = [_endpoint(address, False) for address in subset.get("notReadyAddresses") or []]
         piece: Object = {

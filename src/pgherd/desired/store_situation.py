@@ -38,7 +38,8 @@ def store_choice(observed: Observed, ctx: Context) -> StoreChoice:
         is_pinned=has_inheritance(observed) or (current is None and bool(observed.instances)),
     )
     choice = choose_store(ctx.config, ctx.configured_store, situation)
-    moving = (choice.moving and not is_unused) or (_was_moved(observed) and not has_arrived(observed))
+    is_complete = has_arrived(observed) and "EndpointSlice" not in observed.unread
+    moving = (choice.moving and not is_unused) or (was_moved(observed) and not is_complete)
     return replace(choice, moving=moving, pods_write_endpoints=_pods_write_endpoints(observed, choice.store))
 
 
@@ -48,7 +49,8 @@ def has_arrived(observed: Observed) -> bool:
     return leader is not None and leader.is_confirmed_leader and observed.store_of(leader.name) == observed.store
 
 
-def _was_moved(observed: Observed) -> bool:
+def was_moved(observed: Observed) -> bool:
+    """True from the change of the pod template until the move is complete."""
     return observed.statefulset is not None and STORE_MOVING in observed.statefulset.metadata.annotations
 
 
@@ -67,7 +69,7 @@ def _obstacle(observed: Observed, ctx: Context) -> str:
         return SEVERAL_MEMBERS
     first = observed.volumes.claim_of(f"{name}-0")
     has_others = any(claim is not first for claim in observed.claims.values())
-    is_newest = observed.leader is not None or _was_moved(observed) or observed.volumes.first_to_start().is_newest
+    is_newest = observed.leader is not None or was_moved(observed) or observed.volumes.first_to_start().is_newest
     if (has_others or "PersistentVolumeClaim" in observed.unread) and not is_newest:
         return f"{name}-0 is not the leader, and another volume may have newer rows"
     return ""

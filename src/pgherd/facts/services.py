@@ -35,6 +35,10 @@ class NetworkPolicy(View, frozen=True, kw_only=True):
     """``networking.k8s.io/v1``: only its metadata matters."""
 
 
+class EndpointSlice(View, frozen=True, kw_only=True):
+    """``discovery.k8s.io/v1``: only its metadata matters."""
+
+
 class EndpointAddress(Part, frozen=True, kw_only=True):
     """One address of a subset."""
 

@@ -101,6 +101,7 @@ POSTGRES_TEAMS = Resource(ACID, "v1", "postgresteams", "PostgresTeam", teams.Pos
 PODS = Resource("", "v1", "pods", "Pod", pods.Pod)
 SERVICES = Resource("", "v1", "services", "Service", services.Service)
 ENDPOINTS = Resource("", "v1", "endpoints", "Endpoints", services.Endpoints)
+ENDPOINT_SLICES = Resource("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice", services.EndpointSlice)
 CONFIG_MAPS = Resource("", "v1", "configmaps", "ConfigMap", config_and_storage.ConfigMap)
 SECRETS = Resource("", "v1", "secrets", "Secret", config_and_storage.SecretObject)
 CLAIMS = Resource("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim", config_and_storage.PersistentVolumeClaim)
@@ -192,6 +193,7 @@ RESOURCES: tuple[Resource[Any], ...] = (
     *CHILDREN,
     *OPTIONAL_CHILDREN,
     *FOLLOWED_ON_REQUEST,
+    ENDPOINT_SLICES,
     SERVICE_ACCOUNTS,
     ROLE_BINDINGS,
     NAMESPACES,

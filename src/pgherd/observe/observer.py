@@ -59,6 +59,7 @@ from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, pre
 from pgherd.observe.recipients import read_recipients
 from pgherd.observe.refusals import read_refusals
 from pgherd.observe.source_cluster import source_cluster
+from pgherd.observe.stale_slices import with_stale_slices
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader
 
@@ -147,6 +148,7 @@ class Observer:
             account_role=self.surroundings.account_role(key.namespace, config),
         )
         observed = await self._with_uncached_claims(observed)
+        observed = await with_stale_slices(self.surroundings.kube, observed)
         observed = replace(observed, refusals=await read_refusals(self.surroundings.kube, observed, datetime.now(UTC)))
         observed = await self._with_budgets(await self._with_backup_key(observed), config)
         return await self._with_store_secrets(observed, config)

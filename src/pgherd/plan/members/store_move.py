@@ -12,21 +12,23 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from pgherd.desired.store_situation import has_arrived
+from pgherd.desired.store_situation import has_arrived, was_moved
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import StateObject
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Delete, Step
 from pgherd.plan.store_steps import ReleaseLock
-from pgjobs.keys import STORE_MOVING
+
+SLICE = "EndpointSlice"
 
 
-def plan_previous_store(cluster: Cluster) -> Iterator[Step]:
+def plan_previous_store(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Delete outdated state in Kubernetes, before the StatefulSet changes its store and before it loses its mark."""
     observed, store = cluster.observed, cluster.context.store
-    current = observed.statefulset
-    if current is None:
+    if observed.statefulset is None:
         return
+    yield from _removal_of_slices(observed)
     if store != observed.store:
         members = (observed.store_of(pod.metadata.name) for pod in observed.pods)
         in_use = [one for one in (observed.store, *members) if one is not None]
@@ -35,10 +37,21 @@ def plan_previous_store(cluster: Cluster) -> Iterator[Step]:
             lambda stored: stored.belongs_to(store) and not any(map(stored.belongs_to, in_use)),
             "the cluster moves to a store that has its state from an earlier time",
         )
-    elif STORE_MOVING in current.metadata.annotations and has_arrived(observed):
+    elif was_moved(observed) and has_arrived(observed):
         yield from _removal(
             observed, lambda stored: not stored.belongs_to(store), "the cluster has moved to another store"
         )
+
+
+def _removal_of_slices(observed: Observed) -> Iterator[Step | Blocked]:
+    """Stop the primary Service from leading to the old pod (:mod:`pgherd.observe.stale_slices`)."""
+    if SLICE in observed.unread:
+        problem = f"Service {observed.key.name} may still lead to the address of its old pod"
+        fix = "let the operator list and delete endpointslices"
+        yield Blocked("the end of the move", f"{problem}. To fix: {fix}", seconds=30, alarm=True, needs_user=True)
+    reason = "it has the address of the pod from before the move"
+    for name, stale in observed.children.get(SLICE, {}).items():
+        yield Delete(reason=reason, kind=SLICE, namespace=observed.key.namespace, name=name, uid=stale.metadata.uid)
 
 
 def _removal(observed: Observed, is_outdated: Callable[[StateObject], bool], reason: str) -> Iterator[Step]:

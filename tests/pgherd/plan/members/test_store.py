@@ -20,7 +20,9 @@ from pgherd.desired.patroni.spilo_configuration import failsafe_mode
 from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.store import StoreChoice
+from pgherd.facts.metadata import Metadata
 from pgherd.facts.pods import Pod
+from pgherd.facts.services import EndpointSlice
 from pgherd.facts.store import IN_CONFIG_MAPS, IN_ENDPOINTS, Store, StoreKind
 from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
@@ -71,7 +73,7 @@ def kept(cluster: Cluster) -> list[str]:
 
 def having(cluster: Cluster, kind: str, view: View) -> Cluster:
     children = cluster.observed.children
-    seen = replace(cluster.observed, children={**children, kind: {**children[kind], view.metadata.name: view}})
+    seen = replace(cluster.observed, children={**children, kind: {**children.get(kind, {}), view.metadata.name: view}})
     return replace(cluster, observed=seen, context=worlds.context(seen, cluster.config))
 
 
@@ -337,3 +339,24 @@ def test_the_forecast_follows_a_move_to_its_end(had: dict[str, Any], options: di
     observed = life.world.observed
     assert observed.store != before
     assert [observed.store_of(one.name) for one in observed.instances] == [observed.store] * 2
+
+
+def arrived_in_endpoints():
+    options, had = ({"kubernetes_use_configmaps": value} for value in (False, True))
+    before = make_cluster([LEADER], options=options, had=had)
+    growing = make_cluster([LEADER], options=options, had=had, spec={"numberOfInstances": 2}, was={})
+    return with_pod_in(having(growing, "StatefulSet", applied(before.statefulset)), IN_ENDPOINTS)
+
+
+def test_a_move_to_endpoints_deletes_the_slice_with_the_old_address():
+    stale = EndpointSlice(metadata=Metadata(name="acid-demo-x7k2p", uid="1"))
+    cluster = having(arrived_in_endpoints(), "EndpointSlice", stale)
+    assert effects(plan_cluster(cluster), "previous store") == ["delete EndpointSlice/acid-demo-x7k2p"]
+
+
+def test_a_move_to_endpoints_stays_open_while_the_slices_cannot_be_listed():
+    arrived = arrived_in_endpoints()
+    seen = replace(arrived.observed, unread={"EndpointSlice": "403"})
+    cluster = replace(arrived, observed=seen, context=worlds.context(seen, arrived.config))
+    assert STORE_MOVING in cluster.statefulset["metadata"]["annotations"]
+    assert any("list and delete endpointslices" in str(one) for one in plan_cluster(cluster).blocked)

@@ -20,6 +20,12 @@ def move(place, cluster, source):
     cluster.wait_settled(members=1)
 
 
+def managers_of_slices(cluster):
+    path = f"{cluster.api.root('discovery.k8s.io/v1')}/endpointslices"
+    listed = cluster.api.get(f"{path}?labelSelector=kubernetes.io/service-name={cluster.name}")["items"]
+    return {one["metadata"]["labels"]["endpointslice.kubernetes.io/managed-by"] for one in listed}
+
+
 @pytest.mark.parametrize("was_left", [False, True], ids=["moved by pgherd", "moved by an earlier operator"])
 def test_a_move_back_keeps_the_slot_that_was_declared_in_between(was_left):
     with platform({"kubernetes_use_configmaps": False}) as place:
@@ -41,3 +47,4 @@ def test_a_move_back_keeps_the_slot_that_was_declared_in_between(was_left):
             move(place, cluster, "configmaps")
             writer.progress()
         assert (cluster.ask(SLOT), writer.lost()) == (position, set())
+        assert managers_of_slices(cluster) == {"endpointslicemirroring-controller.k8s.io"}
