@@ -65,9 +65,12 @@ def test_a_clone_fails_where_a_restored_volume_has_continued_the_archive(pods: P
     assert f"last commit at {cure_in(failure)}" in recovery_report.read(clone.data)["message"]
 
 
-@pytest.mark.long
-def test_a_restore_in_place_and_a_proof_fail(pods: Pods) -> None:
-    [pod], place = archived(pods, "unlinked", 1)
+def with_broken_link(pods: Pods, scope: str):
+    """Return a member with three rows, and its archive, whose WAL leads only to the first.
+
+    The first replay that fails makes the member take a new backup, so each test needs its own.
+    """
+    [pod], place = archived(pods, scope, 1)
     pod.sql("CREATE TABLE kept AS SELECT 1 AS id")
     for number in (2, 3):
         archives(pod)
@@ -77,16 +80,25 @@ def test_a_restore_in_place_and_a_proof_fail(pods: Pods) -> None:
     break_link(open_archive(place), second)
     for file in Path(place["WALG_FILE_PREFIX"]).glob("wal_005/*"):
         pods.sandbox.own(file)
+    return pod, open_archive(place)
 
+
+@pytest.mark.long
+def test_a_proof_fails(pods: Pods) -> None:
+    pod, archive = with_broken_link(pods, "unproved")
+    with pytest.raises(subprocess.CalledProcessError):
+        pod.run(pod.sandbox.python, "-m", "pgherd_instance", "prove-backup")
+    assert CAUSE in described(archive)[0]["proof"]["problem"]
+
+
+@pytest.mark.long
+def test_a_restore_in_place_fails(pods: Pods) -> None:
+    pod, _ = with_broken_link(pods, "unlinked")
     with pytest.raises(subprocess.CalledProcessError) as failed:
         restore_to(pod, "latest")
     assert re.search(f"the replay ended .*{CAUSE}", failed.value.stderr)
     assert VolumeLayout(pod.data).has_unfinished_restore()
     assert rows(pod) == "3"
-
-    with pytest.raises(subprocess.CalledProcessError):
-        pod.run(pod.sandbox.python, "-m", "pgherd_instance", "prove-backup")
-    assert CAUSE in described(open_archive(place))[0]["proof"]["problem"]
 
     restore_to(pod, cure_in(failed.value.stderr))
     wait("it has the earlier rows", lambda: pod.is_primary() and rows(pod) == "1", pod)
