@@ -41,7 +41,8 @@ class FailedChange(msgspec.Struct, frozen=True):
 class LastWorking(msgspec.Struct, frozen=True, omit_defaults=True):
     """The pod template and parameters with which ``members`` ran. It holds for one resource and major version.
 
-    ``server`` is the leader's full version, unless it was too old for the data even then.
+    ``server`` is the leader's full version, unless it was too old for the data even then. Without ``members``, nothing
+    is known to work with the template yet.
     """
 
     uid: str

@@ -4,6 +4,9 @@ The record exists from just before a new pod template or a restart until the lea
 any other time is not blamed on a change. Only members that worked before count. A replica counts too: without it, the
 leader's next pod would fail in the same way, and leave only a stale copy.
 
+If the primary does not answer when the template changes, the record has no members, so it blames nothing. It gets them
+once the leader is seen working with the recorded template.
+
 This module only writes the record. :mod:`pgherd.plan.comparison.last_working` then changes what is desired, and the
 usual concerns bring that back.
 """
@@ -100,6 +103,10 @@ def plan_last_working(cluster: Cluster) -> Iterator[Step | Blocked]:
         yield from steps
     elif proof is not None:
         yield from _record(cluster, live, proof)
+    elif record is None:
+        yield from _record_template(cluster, live)
+    elif not record.members and leader is not None and works(leader) and _has_template(leader, record.template):
+        yield from _record_members(cluster, live, leader, record.template)
 
 
 def _held(cluster: Cluster, fault: Fault) -> Blocked:
@@ -121,8 +128,15 @@ def _record(cluster: Cluster, live: StatefulSet, leader: Instance) -> Iterator[S
         if all(one.is_healthy for one in observed.instances) or not _only_parameters_change(cluster, live):
             yield from _delete(cluster, "the leader works with the present configuration")
         return
+    yield from _record_members(cluster, live, leader, _template(live))
+
+
+def _record_members(cluster: Cluster, live: StatefulSet, leader: Instance, template: Manifest) -> Iterator[Step]:
+    """Record that the leader works with this template, and which other members work."""
+    observed, running = cluster.observed, _values_before_restart(cluster)
     present = current_parameters(observed)
     if present is None or not present.is_whole:
+        yield from _record_template(cluster, live)
         return
     earlier = cluster.context.last_working
     members = {one.name for one in observed.instances if works(one)}
@@ -130,12 +144,26 @@ def _record(cluster: Cluster, live: StatefulSet, leader: Instance) -> Iterator[S
         uid=cluster.context.uid,
         version=leader.server_version,
         members=tuple(sorted(members.union(earlier.members if earlier else ()))),
-        template=_template(live),
+        template=template,
         parameters={**present.values, **running},
         suspicion=earlier.suspicion if earlier else None,
         server=None if leader.name in older_members(observed) else running_version(leader),
     )
     if record != earlier and _can_return(cluster, live, record):
+        yield _write(cluster, WriteRecord, record, "the members return to it if the change fails")
+
+
+def _record_template(cluster: Cluster, live: StatefulSet) -> Iterator[Step]:
+    """Keep the template that is about to be overwritten, if a primary runs with it and shows no error."""
+    observed = cluster.observed
+    if cluster.context.last_working is not None or not is_new_template(live, cluster.statefulset):
+        return
+    primaries = (one for one in observed.instances if one.role == "master" and one.running)
+    if not any(_runs(one, live) and refusal(cluster, one) is None for one in primaries):
+        return
+    version = observed.server_version or observed.pod_version
+    record = LastWorking(uid=cluster.context.uid, version=version, members=(), template=_template(live), parameters={})
+    if _can_return(cluster, live, record):
         yield _write(cluster, WriteRecord, record, "the members return to it if the change fails")
 
 
@@ -277,7 +305,11 @@ def _delete(cluster: Cluster, reason: str) -> Iterator[Step]:
 
 def _runs(instance: Instance, live: StatefulSet) -> bool:
     """True if the pod is known to have the stored template."""
-    stored = _as_statefulset(live.requested_template)
+    return _has_template(instance, live.requested_template)
+
+
+def _has_template(instance: Instance, template: Manifest) -> bool:
+    stored = _as_statefulset(template)
     is_marked = bool(instance.template) and instance.template == template_of(stored)
     return is_marked and not template_reason(replace(instance, flagged=False), stored, lazy=False)
 

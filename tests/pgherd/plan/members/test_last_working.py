@@ -13,6 +13,7 @@ from pgherd.errors import Fault
 from pgherd.facts.last_working import record_name
 from pgherd.facts.pods import PodStatus
 from pgherd.facts.refusals import Refusals
+from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.observe.instances import instances
 from pgherd.plan.cluster import Cluster
@@ -116,6 +117,21 @@ def test_the_record_exists_only_until_the_leader_works_with_the_change() -> None
     change.run(change.at(2, LEADER))
     assert not change.secrets
     assert not list(plan_last_working(change.at(3, REFUSED)))
+
+
+@pytest.mark.parametrize("answers_again", [True, False])
+def test_a_change_during_a_silence_is_undone_only_if_the_leader_has_worked_since(answers_again):
+    change = Change({**WRONG, "numberOfInstances": 1})
+    silent = change.at(0, LEADER, was=BEFORE)
+    unknown = Unknown("no answer")
+    change.run(seeing(silent, patroni=unknown, instances=instances(list(silent.observed.pods), unknown, "spilo-role")))
+    if answers_again:
+        change.run(change.at(1, LEADER.but(template=digest(BEFORE))))
+    assert any(change.run(change.at(seconds, REFUSED)) for seconds in (2, 30)) is answers_again
+    assert template_of(change.at(31, REFUSED).statefulset) == digest(BEFORE if answers_again else WRONG)
+    if not answers_again:
+        change.run(change.at(32, LEADER))
+        assert not change.secrets
 
 
 def test_a_failed_change_is_undone_and_not_tried_again() -> None:
