@@ -112,18 +112,21 @@ def json_type(value: Any) -> str:
     return names[type(value)]
 
 
-def clean(node: Node, value: Any, report: Report, path: str = "") -> Any:
-    """A copy without unknown fields, and for built-in kinds without nulls (Go's decoder takes them for absent)."""
+def clean(node: Node, value: Any, report: Report, path: str = "", *, is_applied: bool = False) -> Any:
+    """A copy without unknown fields, and without the nulls that Kubernetes takes for absent fields.
+
+    In a server-side apply of a custom resource, a null without a default stays, so that the validation refuses it.
+    """
     if isinstance(value, dict) and (node.type == "object" or node.fields):
-        return _clean_map(node, value, report, path)
+        return _clean_map(node, value, report, path, is_applied=is_applied)
     if isinstance(value, list) and node.type == "array":
-        return [clean(node.item, item, report, f"{path}[{i}]") for i, item in enumerate(value)]
+        return [clean(node.item, item, report, f"{path}[{i}]", is_applied=is_applied) for i, item in enumerate(value)]
     if not node.custom and not _fits(node, value):
         report.wrong.append(f"{path}: cannot make {node.type} of a value of type {json_type(value)}")
     return value
 
 
-def _clean_map(node: Node, value: Object, report: Report, path: str) -> Object:
+def _clean_map(node: Node, value: Object, report: Report, path: str, *, is_applied: bool) -> Object:
     out: Object = {}
     for name, item in value.items():
         here = f"{path}.{name}" if path else name
@@ -136,10 +139,10 @@ def _clean_map(node: Node, value: Object, report: Report, path: str) -> Object:
         elif item is None and not known.custom and not known.open:
             if node.extra is not None and known.type == "string":
                 out[name] = ""
-        elif item is None and known.custom and known.default is not MISSING and not known.nullable:
+        elif item is None and known.custom and not known.nullable and (known.default is not MISSING or not is_applied):
             continue
         else:
-            made = clean(known, item, report, here)
+            made = clean(known, item, report, here, is_applied=is_applied)
             if made or known.custom or not _omitted(node, name, known, made):
                 out[name] = made
     return out

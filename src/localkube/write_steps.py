@@ -39,7 +39,7 @@ def now() -> str:
     return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def decode(kind: Kind, obj: Any, call: Call) -> Object:
+def decode(kind: Kind, obj: Any, call: Call, *, is_applied: bool = False) -> Object:
     """A clean copy. Raises 400 for another kind, wrong types and, when strict, unknown fields."""
     if not isinstance(obj, dict):
         raise errors.bad_request(f"couldn't get version/kind; json parse error: {type(obj).__name__} is no object")
@@ -51,7 +51,7 @@ def decode(kind: Kind, obj: Any, call: Call) -> Object:
         raise errors.bad_request(f"{obj['kind']} in the data cannot be handled as a {kind.kind}")
     head = {"apiVersion": kind.api_version, "kind": kind.kind, "metadata": obj.get("metadata") or {}}
     report = Report()
-    out: Object = clean(kind.node, {**head, **obj, **head}, report)
+    out: Object = clean(kind.node, {**head, **obj, **head}, report, is_applied=is_applied)
     prefix = f'{kind.kind} in version "{kind.version}" cannot be handled as a {kind.kind}: '
     if report.wrong:
         raise errors.bad_request(prefix + report.wrong[0])
@@ -80,7 +80,8 @@ def decode_patched(kind: Kind, changed: Object, call: Call) -> Object:
 def decode_applied(kind: Kind, config: Object, call: Call) -> Object:
     """Raises 500 for a field that a built-in type has not, as Kubernetes does."""
     unknown: list[str] = []
-    out = decode(kind, config, replace(call, warnings=unknown, validation="Warn" if kind.crd is None else "Ignore"))
+    lenient = replace(call, warnings=unknown, validation="Warn" if kind.crd is None else "Ignore")
+    out = decode(kind, config, lenient, is_applied=True)
     fields = [line for line in unknown if line.startswith("unknown field")]
     if fields:
         metadata, path = config["metadata"], fields[0].partition('"')[2].rstrip('"')

@@ -320,6 +320,8 @@ SCENARIOS: dict[str, list[Step]] = {
         step("GET", f"{WIDGETS}?fieldSelector=metadata.name%3Da"),
         step("DELETE", WIDGETS),
         step("GET", WIDGETS),
+        post(WIDGETS, widget("empty", {"team": "a", "mode": None, "n": None, "map": {"a": None}, "free": {"a": None}})),
+        step("PATCH", f"{WIDGETS}/applied?fieldManager=one", widget("applied", {"team": "a", "mode": None}), APPLY),
     ],
     "apply": [
         step("PATCH", f"{CORE}/configmaps/a?fieldManager=one", config_map("a", data={"k": "v", "l": "1"}), APPLY),

@@ -136,7 +136,7 @@ def new_scene(cleanup: contextlib.ExitStack, fields: Mapping[str, Any], *, relea
     place.operator.start()
     manifest = yaml.safe_load(pgherd(place, "create", NAME, "--dry-run").stdout)
     # The platform deletes the cluster with its namespace.
-    unprotected = merged(example("production"), {"deletionProtection": None})
+    unprotected = merged(example("production"), {"deletionProtection": False})
     manifest["spec"] = merged(unprotected if production else manifest["spec"], fields)
     archived_wal = partial(wal_in_folder, Path(place.home, "archives"))
     if has_bucket:
