@@ -48,8 +48,16 @@ class Validator:
     def check(self, obj: Object) -> list[Cause]:
         """Empty when the object is valid."""
         errors = self._validator.iter_errors(obj)
-        found = [Cause(path_of(list(e.instance_path)), e.message[:LONGEST_MESSAGE]) for e in errors]
+        found = [_cause(error) for error in errors]
         return found + list(_duplicates(self._root, obj, ""))
+
+
+def _cause(error: jsonschema_rs.ValidationError) -> Cause:
+    """Kubernetes reports a missing field at its own path, not at its parent's."""
+    path = list(error.instance_path)
+    if isinstance(error.kind, jsonschema_rs.ValidationErrorKind.Required):
+        return Cause(path_of([*path, error.kind.property]), "Required value")
+    return Cause(path_of(path), error.message[:LONGEST_MESSAGE])
 
 
 def _standard(schema: Any) -> Any:
