@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 NOT_SEEN_HERE = {
+    "list endpointslices.discovery.k8s.io": "a move to Endpoints",
+    "delete endpointslices.discovery.k8s.io": "a move to Endpoints",
     "delete configmaps": "what Patroni left, after the last pod",
     "delete endpoints": "the same",
     "create endpoints": 'for clusters of kubernetes_use_configmaps: "false"',
