@@ -359,4 +359,5 @@ def test_a_move_to_endpoints_stays_open_while_the_slices_cannot_be_listed():
     seen = replace(arrived.observed, unread={"EndpointSlice": "403"})
     cluster = replace(arrived, observed=seen, context=worlds.context(seen, arrived.config))
     assert STORE_MOVING in cluster.statefulset["metadata"]["annotations"]
+    assert plan_scale(cluster).replicas == 1
     assert any("list and delete endpointslices" in str(one) for one in plan_cluster(cluster).blocked)
