@@ -51,6 +51,8 @@ from tests.system.crash.watcher import RESOURCES, Watcher
 
 DEADLINE = 60.0
 HURRY = 0.02
+HURRIED_TIMING = Timing(first_backoff=0.02, longest_backoff=0.2, heartbeats=Timing.heartbeats * HURRY)
+"""With the usual pause between reads, a run could seem finished while an event still waits for the operator."""
 NAME = "acid-demo"
 OPERATIONS = "postgresoperations.pgherd.io"
 KINDS = (
@@ -126,7 +128,7 @@ class Run:
     caches: Caches | None = None
     disturbed: list[Rule] = field(default_factory=list)
     stale: list[Rule] = field(default_factory=list)
-    timing: Timing = field(default_factory=lambda: Timing(first_backoff=0.02, longest_backoff=0.2))
+    timing: Timing = HURRIED_TIMING
 
     # --- actions of a user
 
