@@ -15,8 +15,8 @@ from pgherd.facts.inheritance import Kept
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
-from pgherd.facts.services import Service
-from pgherd.facts.store import Store
+from pgherd.facts.services import ENDPOINT_SLICE, Service
+from pgherd.facts.store import IN_ENDPOINTS, Store
 from pgjobs.keys import STORE_MOVING
 
 
@@ -38,7 +38,7 @@ def store_choice(observed: Observed, ctx: Context) -> StoreChoice:
         is_pinned=has_inheritance(observed) or (current is None and bool(observed.instances)),
     )
     choice = choose_store(ctx.config, ctx.configured_store, situation)
-    is_complete = has_arrived(observed) and "EndpointSlice" not in observed.unread
+    is_complete = has_arrived(observed) and not _may_lead_to_old_pod(observed)
     moving = (choice.moving and not is_unused) or (was_moved(observed) and not is_complete)
     return replace(choice, moving=moving, pods_write_endpoints=_pods_write_endpoints(observed, choice.store))
 
@@ -52,6 +52,18 @@ def has_arrived(observed: Observed) -> bool:
 def was_moved(observed: Observed) -> bool:
     """True from the change of the pod template until the move is complete."""
     return observed.statefulset is not None and STORE_MOVING in observed.statefulset.metadata.annotations
+
+
+def _may_lead_to_old_pod(observed: Observed) -> bool:
+    """True until the primary Service is seen without its old selector, and without the slices of that selector."""
+    if observed.store == IN_ENDPOINTS and _has_selector(observed):
+        return True
+    return ENDPOINT_SLICE in observed.unread or bool(observed.children.get(ENDPOINT_SLICE))
+
+
+def _has_selector(observed: Observed) -> bool:
+    service = observed.child("Service", observed.key.name)
+    return isinstance(service, Service) and bool(service.spec.selector)
 
 
 def _is_unused(observed: Observed) -> bool:
@@ -81,9 +93,7 @@ def _pods_write_endpoints(observed: Observed, store: Store) -> bool:
     pgherd's image does not. So the Service gets its selector as soon as one member has that image, which is before a
     rolling update makes this member the primary.
     """
-    service = observed.child("Service", observed.key.name)
-    has_selector = isinstance(service, Service) and bool(service.spec.selector)
     is_spilo = not observed.known_state.is_copy and not any(
         PATRONI_STATUS in one.annotations for one in observed.instances
     )
-    return store.has_inherited_keys and is_spilo and not has_selector
+    return store.has_inherited_keys and is_spilo and not _has_selector(observed)

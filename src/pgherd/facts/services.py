@@ -6,6 +6,8 @@ import msgspec
 
 from pgherd.facts.view import Part, View
 
+ENDPOINT_SLICE = "EndpointSlice"
+
 
 class ServicePort(Part, frozen=True, kw_only=True):
     """``node_port`` is 0 when none is allocated."""

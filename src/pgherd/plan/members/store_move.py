@@ -15,12 +15,11 @@ from collections.abc import Callable, Iterator
 from pgherd.desired.store_situation import has_arrived, was_moved
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import StateObject
+from pgherd.facts.services import ENDPOINT_SLICE
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Delete, Step
 from pgherd.plan.store_steps import ReleaseLock
-
-SLICE = "EndpointSlice"
 
 
 def plan_previous_store(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -45,13 +44,13 @@ def plan_previous_store(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 def _removal_of_slices(observed: Observed) -> Iterator[Step | Blocked]:
     """Stop the primary Service from leading to the old pod (:mod:`pgherd.observe.stale_slices`)."""
-    if SLICE in observed.unread:
+    if ENDPOINT_SLICE in observed.unread:
         problem = f"Service {observed.key.name} may still lead to the address of its old pod"
         fix = "let the operator list and delete endpointslices"
         yield Blocked("the end of the move", f"{problem}. To fix: {fix}", seconds=30, alarm=True, needs_user=True)
-    reason = "it has the address of the pod from before the move"
-    for name, stale in observed.children.get(SLICE, {}).items():
-        yield Delete(reason=reason, kind=SLICE, namespace=observed.key.namespace, name=name, uid=stale.metadata.uid)
+    namespace, reason = observed.key.namespace, "it has the address of the pod from before the move"
+    for name, stale in observed.children.get(ENDPOINT_SLICE, {}).items():
+        yield Delete(reason=reason, kind=ENDPOINT_SLICE, namespace=namespace, name=name, uid=stale.metadata.uid)
 
 
 def _removal(observed: Observed, is_outdated: Callable[[StateObject], bool], reason: str) -> Iterator[Step]:

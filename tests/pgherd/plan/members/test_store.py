@@ -345,6 +345,7 @@ def arrived_in_endpoints():
     options, had = ({"kubernetes_use_configmaps": value} for value in (False, True))
     before = make_cluster([LEADER], options=options, had=had)
     growing = make_cluster([LEADER], options=options, had=had, spec={"numberOfInstances": 2}, was={})
+    growing = having(growing, "Service", applied(desired_service(before.context, ServiceRole.MASTER)))
     return with_pod_in(having(growing, "StatefulSet", applied(before.statefulset)), IN_ENDPOINTS)
 
 
@@ -352,6 +353,17 @@ def test_a_move_to_endpoints_deletes_the_slice_with_the_old_address():
     stale = EndpointSlice(metadata=Metadata(name="acid-demo-x7k2p", uid="1"))
     cluster = having(arrived_in_endpoints(), "EndpointSlice", stale)
     assert effects(plan_cluster(cluster), "previous store") == ["delete EndpointSlice/acid-demo-x7k2p"]
+    assert STORE_MOVING in cluster.statefulset["metadata"]["annotations"], "the deletion can still fail"
+
+
+def test_a_move_to_endpoints_stays_open_while_the_service_has_its_selector():
+    arrived = arrived_in_endpoints()
+    selected = make_cluster([LEADER], options={"kubernetes_use_configmaps": True}).observed.child(
+        "Service", "acid-demo"
+    )
+    assert selected.spec.selector
+    assert STORE_MOVING in having(arrived, "Service", selected).statefulset["metadata"]["annotations"]
+    assert STORE_MOVING not in arrived.statefulset["metadata"].get("annotations", {})
 
 
 def test_a_move_to_endpoints_stays_open_while_the_slices_cannot_be_listed():
