@@ -20,10 +20,11 @@ TLS is required (spec lifecycle 4.1). The certificate is verified if its CA is k
 from __future__ import annotations
 
 import asyncio
+import traceback
 from collections.abc import AsyncIterator, Iterable
 from contextlib import ExitStack, asynccontextmanager
 from dataclasses import dataclass, field
-from typing import Any, LiteralString
+from typing import Any, LiteralString, Self
 
 import psycopg
 from psycopg import sql
@@ -82,6 +83,19 @@ class NotAccepting(Unreachable):
 
 class _ImpatientConnection(psycopg.AsyncConnection[TupleRow]):
     """A connection with a client-side timeout, because server-side timeouts need a responsive server."""
+
+    @classmethod
+    async def connect(cls, *args: Any, **kwargs: Any) -> Self:
+        """Log in. A login that is cancelled or times out closes its socket at once.
+
+        psycopg leaves that socket in the frames of the exception, until the garbage collector runs. Before version 18,
+        PostgreSQL does not finish a shutdown while such a login is open, which can delay a switchover by a minute.
+        """
+        try:
+            return await super().connect(*args, **kwargs)
+        except BaseException as error:
+            traceback.clear_frames(error.__traceback__)
+            raise
 
     async def wait(self, *args: Any, **kwargs: Any) -> Any:
         try:

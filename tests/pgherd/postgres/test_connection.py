@@ -17,7 +17,7 @@ from pgherd.errors import DatabaseError, Unreachable
 from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.secret import Secret
 from pgherd.postgres.catalogs import read_catalogs
-from pgherd.postgres.connection import Connection, connect, execute_together, fetch
+from pgherd.postgres.connection import Address, Connection, connect, execute_together, fetch
 from tests.support.host.addresses import free_port
 from tests.support.servers.postgresql_server import Server, running_server
 
@@ -86,6 +86,24 @@ async def test_a_hung_server_is_given_up(monkeypatch: pytest.MonkeyPatch) -> Non
     with running_server(17) as server, pytest.raises(Unreachable, match="connection lost"):
         async with asyncio.timeout(60):
             await stopped(server)
+
+
+@pytest.mark.parametrize("ending", [asyncio.CancelledError, Unreachable])
+async def test_an_abandoned_login_closes_its_socket(ending) -> None:
+    """The first connection asks for the salt, and is refused. The second is libpq's, and gets no answer."""
+    clients = asyncio.Queue()
+    async with await asyncio.start_server(lambda *streams: clients.put_nowait(streams), "127.0.0.1") as listener:
+        address = Address("127.0.0.1", "postgres", Secret("secret"), port=listener.sockets[0].getsockname()[1])
+        login = asyncio.create_task(connect(address, timeout=2 if ending is Unreachable else 600).__aenter__())
+        (await clients.get())[1].close()
+        reader, writer = await clients.get()
+        await reader.readexactly(8)
+        if ending is asyncio.CancelledError:
+            login.cancel()
+        with pytest.raises(ending) as kept_alive:
+            await login
+        assert await asyncio.wait_for(reader.read(), 30) == b"", kept_alive
+        writer.close()
 
 
 async def test_grouped_statements_are_one_transaction(conn: Connection) -> None:
