@@ -90,9 +90,7 @@ CONDITIONS: Mapping[str, Description] = {
             Reason.CHECKING_INDEXES: Meaning(
                 PASSING, "the primary rejects clients until it has checked its unique indexes", "sort-order.md"
             ),
-            Reason.NO_ADDRESS: Meaning(
-                ACTION, "a member accepts writes, but the primary Service does not lead to it", "etcd.md"
-            ),
+            Reason.NO_ADDRESS: Meaning(ACTION, "a member accepts writes, but the primary Service does not lead to it"),
             Reason.OBJECT_MISSING: Meaning(
                 ACTION, "no pod runs, because the manifest names an object that does not exist", "troubleshooting.md"
             ),
@@ -166,7 +164,7 @@ CONDITIONS: Mapping[str, Description] = {
                 "runbooks/indexes-out-of-order.md",
             ),
             Reason.MEMBERS_UNHEALTHY: Meaning(
-                WARNING, "members are missing or do not follow the primary", names_edits=True
+                WARNING, "members are missing, do not follow the primary, or have a failing container", names_edits=True
             ),
             Reason.POOLERS_UNHEALTHY: Meaning(
                 WARNING, "pooler pods do not run, or cannot reach the primary", "pooling.md", names_edits=True

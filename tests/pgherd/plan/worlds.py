@@ -83,6 +83,7 @@ class One:
     * ``is_empty``: it has no data directory.
     * ``report``: what it says in an election.
     * ``sidecars``: other containers that the kubelet reports as running.
+    * ``failing``: a sidecar that keeps crashing.
     """
 
     role: str = "replica"
@@ -112,6 +113,7 @@ class One:
     is_empty: bool = False
     report: Report | None = None
     sidecars: tuple[str, ...] = ()
+    failing: str = ""
 
     def but(self, **changes: Any) -> One:
         return replace(self, **changes)
@@ -376,8 +378,10 @@ def pod(ordinal: int, member: One, digest: str, running: Mapping[str, str], vers
     if member.killed:
         status["lastState"] = {"terminated": {"exitCode": 137, "reason": "OOMKilled", "finishedAt": member.killed}}
     sidecars = [{"name": one, "ready": True, "state": {"running": {}}} for one in member.sidecars]
+    if member.failing:
+        sidecars.append({"name": member.failing, "ready": False, "state": {"waiting": {"reason": "CrashLoopBackOff"}}})
     statuses = [] if member.pod == "starting" else [status, *sidecars]
-    ready = "True" if member.pod in ("running", "terminating") and member.role else "False"
+    ready = "True" if member.pod in ("running", "terminating") and member.role and not member.failing else "False"
     return {
         "apiVersion": "v1",
         "kind": "Pod",

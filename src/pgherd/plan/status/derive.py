@@ -49,11 +49,12 @@ from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.status.last_change import LAST_CHANGE, last_change, with_edited_fields
 from pgherd.plan.status.logs import log_conditions
 from pgherd.plan.status.poolers import pooler_problems
+from pgherd.plan.status.primary_address import why_no_address
 from pgherd.plan.status.recovery_reports import recovery_conditions, recovery_wait
 from pgherd.plan.status.replica_service import replica_service_conditions
 from pgherd.plan.status.replication import replication_conditions
 from pgherd.plan.status.responsiveness import responsiveness_conditions
-from pgherd.plan.status.store import store_outage, why_no_address
+from pgherd.plan.status.store import store_outage
 from pgherd.plan.status.tuning import TUNING, tuning_status
 from pgherd.plan.status.zones import zone_conditions
 from pgherd.plan.steps import Impact
@@ -428,7 +429,15 @@ def _malfunctions(facts: StatusFacts, now: datetime) -> DerivedCondition:
         )
     if fault := misordered_indexes(facts.observed):
         return DerivedCondition(kind, True, Reason.INDEXES_OUT_OF_ORDER, str(fault))
+    if sidecars := _failing_sidecars(facts.observed):
+        return DerivedCondition(kind, True, Reason.MEMBERS_UNHEALTHY, sidecars, details=pod_failures(facts.observed))
     return DerivedCondition(kind, False, Reason.AS_WANTED)
+
+
+def _failing_sidecars(observed: Observed) -> str:
+    """Name the members whose server runs, but whose pod has left the Services."""
+    failing = (one for one in observed.instances if one.is_healthy and one.has_container_error and not one.ready)
+    return "; ".join(f"the pod {one.name} is not ready ({one.trouble})" for one in failing)
 
 
 def _several_primaries(observed: Observed) -> str:

@@ -29,6 +29,26 @@ def test_unknown_is_not_healthy_and_not_unhealthy() -> None:
     assert summary(LEADER, REPLICA, patroni="no route to host") == "Running"
 
 
+def test_a_failing_sidecar_takes_the_primary_out_of_its_service() -> None:
+    found = conditions(LEADER.but(failing="exporter"), REPLICA, options={"kubernetes_use_configmaps": True})
+    assert found["Ready"] == (
+        "False NoAddress: Service acid-demo does not lead to the primary acid-demo-0, because its pod is not ready "
+        "(container exporter: CrashLoopBackOff)"
+    )
+
+
+@pytest.mark.parametrize(
+    "members", [(LEADER, REPLICA.but(failing="exporter")), (REPLICA, LEADER.but(failing="exporter"))]
+)
+def test_a_failing_sidecar_is_named_while_clients_reach_the_primary(members) -> None:
+    """In Endpoints, Patroni publishes the primary's address whether its pod is ready or not."""
+    found = conditions(*members, options={"kubernetes_use_configmaps": False})
+    assert found["Ready"].startswith("True")
+    assert found["Degraded"] == (
+        "True MembersUnhealthy: the pod acid-demo-1 is not ready (container exporter: CrashLoopBackOff)"
+    )
+
+
 def test_no_primary() -> None:
     assert conditions(REPLICA, REPLICA)["Ready"] == (
         "False NoPrimary: no member accepts writes; Patroni has found no member that it can promote. If this "
