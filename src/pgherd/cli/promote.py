@@ -19,7 +19,7 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import perform
 from pgherd.cli.polling import on_interrupt, report_until
 from pgherd.cli.tenants import tell_tenants, tenant_warning
-from pgherd.client.cluster_pair import password_warnings, slot_move
+from pgherd.client.cluster_pair import declares_slot, password_warnings, slot_move
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
@@ -182,7 +182,7 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
         move = slot_move(demotion.seen, promotion.seen)
         if move is not None:
             demotion = replace(demotion, patch={**demotion.patch, **move.record})
-            promotion = replace(promotion, patch={"spec": {**promotion.patch["spec"], **move.of_standby["spec"]}})
+            promotion = replace(promotion, patch=move.of_standby)
         demotion.announce(output.warn)
         promotion.announce(output.warn)
         for warning in await password_warnings(session, name, other) if source else ():
@@ -204,7 +204,8 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
                 use_of_slot = replace(demotion, patch=move.of_source)
                 use_of_slot.announce(output.warn)
                 await use_of_slot.send()
-                output.say(f"{name} uses the slot {move.new} of {other}, and drops its own slot {move.old}")
+                drop = f", and drops its own slot {move.old}" if declares_slot(demotion.seen, move.old) else ""
+                output.say(f"{name} uses the slot {move.new} of {other}{drop}")
         await tell_tenants(invocation, session, other, name)
         output.say(f"to switch back: pgherd switchover {other} --to-cluster {name}")
 

@@ -27,6 +27,8 @@ class SlotMove:
     standby: str
     old: str
     new: str
+    left: str | None = None
+    """The standby's own slot, which an interrupted switch in the other direction has not dropped."""
 
     @property
     def record(self) -> Object:
@@ -34,7 +36,9 @@ class SlotMove:
 
     @property
     def of_standby(self) -> Object:
-        return {"spec": {"patroni": {"slots": {self.new: {"type": "physical"}}}}}
+        dropped = {self.left: None} if self.left else {}
+        spec = {"standby": None, "patroni": {"slots": {**dropped, self.new: {"type": "physical"}}}}
+        return {"metadata": {"annotations": {SLOT_TO_DROP: None}}, "spec": spec}
 
     @property
     def of_source(self) -> Object:
@@ -43,21 +47,30 @@ class SlotMove:
 
 
 def slot_move(source: Object, standby: Object) -> SlotMove | None:
-    """Return the move, or None if the standby uses no slot that the source's manifest declares."""
-    name = standby["metadata"]["name"]
-    if section := standby["spec"].get("standby"):
-        old = section.get("standby_primary_slot_name")
+    """Return the move, or None if the standby neither uses nor awaits a slot that the source's manifest declares."""
+    left = _recorded_slot(standby, user=source)
+    section = standby["spec"].get("standby")
+    if not section:
+        old = _recorded_slot(source, user=standby)
+    elif used := section.get("standby_primary_slot_name"):
+        old = used if declares_slot(source, used) else None
     else:
-        old = _recorded_slot(source, name)
-    if old not in (at_path(source, ".spec.patroni.slots") or {}):
-        return None
-    return SlotMove(name, old, source["metadata"]["name"].replace("-", "_")[:LONGEST_SLOT_NAME])
+        old = _slot_for(standby) if left else None
+    return SlotMove(standby["metadata"]["name"], old, _slot_for(source), left) if old else None
 
 
-def _recorded_slot(source: Object, standby: str) -> str | None:
-    record = str((source["metadata"].get("annotations") or {}).get(SLOT_TO_DROP, ""))
-    user, _, slot = record.partition(" ")
-    return slot if user == standby else None
+def declares_slot(cluster: Object, slot: str) -> bool:
+    return slot in (at_path(cluster, ".spec.patroni.slots") or {})
+
+
+def _slot_for(user: Object) -> str:
+    return str(user["metadata"]["name"]).replace("-", "_")[:LONGEST_SLOT_NAME]
+
+
+def _recorded_slot(cluster: Object, *, user: Object) -> str | None:
+    record = str((cluster["metadata"].get("annotations") or {}).get(SLOT_TO_DROP, ""))
+    name, _, slot = record.partition(" ")
+    return slot if name == user["metadata"]["name"] else None
 
 
 async def password_warnings(session: ReadingSession, source: str, standby: str) -> list[str]:

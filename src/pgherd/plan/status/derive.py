@@ -294,7 +294,10 @@ def _unused_right(observed: Observed) -> str:
     record = record_in(observed.dynamic)
     if record is None or not record.claims or record.asks:
         return ""
-    return "; its source has not taken over, so neither accepts writes until one of them loses spec.standby"
+    return (
+        "; its source has not taken over, so neither accepts writes until one of them loses spec.standby. "
+        "If pgherd switchover --to-cluster was interrupted, run it again"
+    )
 
 
 def _lacks_standby(facts: StatusFacts, primary: Instance) -> bool:

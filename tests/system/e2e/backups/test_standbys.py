@@ -58,7 +58,21 @@ def test_a_switch_moves_the_slot_and_names_the_passwords_that_change(
     assert SLOT_TO_DROP not in standby.resource["metadata"].get("annotations", {})
     eventually(lambda: slots(source) == {standby.name.replace("-", "_"): True}, "the standby uses a slot again")
     eventually(lambda: slots(standby) == {}, "the standby keeps no slot")
+
+    with subprocess.Popen(
+        [*shared.program, "switchover", source.name, "--to-cluster", standby.name, "--yes"]
+    ) as killed:
+        eventually(lambda: "standby" not in standby.resource["spec"], "the promotion is requested")
+        killed.kill()
+    assert SLOT_TO_DROP in source.resource["metadata"]["annotations"]
+    eventually(lambda: standby.ask(IN_RECOVERY) is False, "the operator completes the switch")
+    eventually(lambda: source.condition("Replicating").get("status") == "True", "the source follows")
+    command(shared, *back)
+
+    eventually(lambda: slots(source) == {standby.name.replace("-", "_"): True}, "a switch back leaves no slot unused")
+    eventually(lambda: slots(standby) == {}, "the standby keeps no slot after it")
     for cluster in (source, standby):
+        assert SLOT_TO_DROP not in cluster.resource["metadata"].get("annotations", {})
         assert "failover" not in done(shared, "history", cluster.name)
 
 
