@@ -84,6 +84,24 @@ def test_the_only_member_returns(alone: Cluster, mistake: str) -> None:
         assert (alone.ask("SELECT pg_postmaster_start_time()"), writer.lost()) == (started, set())
 
 
+def test_a_sidecar_that_fails_later_is_reported_until_it_is_removed(alone: Cluster) -> None:
+    trigger = "$PGHERD_POD_ROOT/home/postgres/pgdata/pgroot/fail"
+    script = f"trap exit TERM; until [ -e {trigger} ]; do sleep 0.2; done; exit 3"
+    alone.change(sidecars=[{**FAILS, "command": ["sh", "-c", script]}])
+    alone.wait_settled(members=1)
+    eventually(lambda: record_name(alone.name) not in alone.children("secrets"), "the change counts as working")
+
+    with alone.connect() as session:
+        session.execute("COPY (SELECT WHERE false) TO PROGRAM 'touch ../fail'")
+    eventually(lambda: "container helper" in alone.condition("Ready")["message"], "the sidecar is named")
+    eventually(lambda: alone.condition("Ready")["reason"] == "NoAddress", "the cluster is not ready")
+    eventually(lambda: "container helper" in alone.condition("Degraded")["message"], "the cluster is degraded")
+
+    alone.change(sidecars=None)
+    alone.wait_settled(members=1)
+    assert alone.ask("SELECT 1") == 1
+
+
 def test_an_operation_does_not_hold_back_the_repair_that_it_waits_for(place: Platform, alone: Cluster) -> None:
     with alone.connect() as session:
         session.execute("COPY (SELECT WHERE false) TO PROGRAM 'mkdir own'")
