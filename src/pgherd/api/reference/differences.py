@@ -74,7 +74,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
     Difference(
         r"status\.PostgresClusterStatus",
         "required; Running after any successful sync",
-        "optional; Updating while members restart, and SyncFailed without a primary",
+        "optional; Updating while members restart, and SyncFailed without a reachable primary",
         "GitOps tools read it as the cluster's health",
         {"required": None},
     ),
