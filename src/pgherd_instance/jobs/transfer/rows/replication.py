@@ -185,7 +185,9 @@ def new_slot(link: Link) -> Iterator[str]:
     server = link.source.server
     conninfo = server.conninfo(link.source.name, replication="database")
     with psycopg.connect(conninfo, password=server.libpq.get("password"), autocommit=True) as sender:
-        sender.execute(f"SET lock_timeout = 0; SET statement_timeout = 0; {NO_SESSION_TIMEOUTS}")
+        # Early minor versions refuse several statements in one message on a replication connection.
+        for statement in ("SET lock_timeout = 0", "SET statement_timeout = 0", NO_SESSION_TIMEOUTS):
+            sender.execute(statement)
         create = sql.SQL("CREATE_REPLICATION_SLOT {} LOGICAL pgoutput EXPORT_SNAPSHOT")
         snapshot = sender.execute(create.format(sql.Identifier(name_of(link)))).fetchall()[0][2]
         yield snapshot.decode() if isinstance(snapshot, bytes) else snapshot
