@@ -366,6 +366,12 @@ SWITCHOVER_POSTPONED = _annotation(
     _OPERATOR,
     "A deletion still has to switch over from this member to member 0.",
 )
+WAL_CONSUMERS = _annotation(
+    "pgherd.io/wal-consumers",
+    _CLAIM,
+    _OPERATOR,
+    "The standby clusters and subscribers of a cluster that stops, and which of them have not reconnected.",
+)
 CREATED_FOR_WAL = _annotation(
     "pgherd.io/wal-volume",
     _CLAIM,

@@ -163,6 +163,8 @@ class MemberStatus:
     """The last byte of WAL that a replica has received."""
     streams: bool = False
     """True if the replica is receiving WAL from the primary."""
+    senders: tuple[tuple[str, str], ...] = ()
+    """The ``application_name`` and ``state`` of each row of its ``pg_stat_replication``."""
     patroni_version: str = ""
     """Patroni's version, for example 4.1.0."""
     failsafe: bool = False

@@ -94,11 +94,17 @@ def member_status(answer: Mapping[str, Any]) -> MemberStatus:
         position=next((wal[key] for key in ("location", "replayed_location") if isinstance(wal.get(key), int)), None),
         received=received if isinstance(received, int) else None,
         streams=answer.get("replication_state") == "streaming",
+        senders=_senders(answer.get("replication")),
         patroni_version=_text(patroni.get("version")),
         failsafe=answer.get("failsafe_mode_is_active") is True,
         system_identifier=_text(answer.get("database_system_identifier")),
         report=parse_report(answer.get(STATUS_KEY)),
     )
+
+
+def _senders(rows: Any) -> tuple[tuple[str, str], ...]:
+    senders = map(_mapping, rows if isinstance(rows, list) else ())
+    return tuple((_text(row.get("application_name")), _text(row.get("state"))) for row in senders)
 
 
 def _members(entries: Iterable[Mapping[str, Any]]) -> tuple[Member, ...]:

@@ -81,6 +81,7 @@ class One:
     * ``answers``: its Patroni is reachable.
     * ``in_recovery``: the server refuses writes.
     * ``is_empty``: it has no data directory.
+    * ``senders``: the name and state of each stream that it sends.
     * ``report``: what it says in an election.
     * ``sidecars``: other containers that the kubelet reports as running.
     * ``failing``: a sidecar that keeps crashing.
@@ -111,6 +112,7 @@ class One:
     answers: bool = True
     in_recovery: bool = False
     is_empty: bool = False
+    senders: tuple[tuple[str, str], ...] = ()
     report: Report | None = None
     sidecars: tuple[str, ...] = ()
     failing: str = ""
@@ -457,6 +459,7 @@ def status_of(one: One, name: str, version: str) -> MemberStatus | None:
         started_at=one.postmaster if up else "",
         position=one.position if up else None,
         streams=one.state == "streaming",
+        senders=one.senders,
         report=one.report,
     )
 

@@ -6,7 +6,8 @@ deleted before Patroni's objects: a running Patroni would recreate them, and a l
 start from stale state. The finalizer is removed last, so an interrupted deletion resumes.
 
 The leader's pod is deleted after the other pods are gone. Otherwise a replica would be promoted, and the newest data
-would no longer be on the volume marked for it. The wait for a pod on a dead node is limited.
+would no longer be on the volume marked for it. The wait for a pod on a dead node is limited, and so is that for
+standby clusters after a switchover (:mod:`pgherd.plan.volumes.consumers`).
 
 A child must have our labels, and must either have an expected name or have been applied by pgherd. This includes the
 claims of members removed long ago, and excludes objects to which a user added our labels. The configuration can keep
@@ -51,6 +52,7 @@ from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.secret_access import controller_of
 from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait
 from pgherd.plan.store_steps import DeleteWithKeys
+from pgherd.plan.volumes.consumers import await_consumers, record_consumers
 from pgherd.plan.volumes.last_leader import awaits_member_0, before_deletion
 from pgjobs.keys import SECRET_CLUSTER
 
@@ -134,7 +136,7 @@ def plan_deletion(observed: Observed, config: OperatorConfiguration, now: dateti
         return Plan(observed.key, (Section("deletion", blocked=(blocked,)),))
     first = tuple(before_deletion(observed, config))
     if any(isinstance(step, Switchover) for step in first):
-        return Plan(observed.key, (Section("deletion", first),))
+        return Plan(observed.key, (Section("deletion", (*record_consumers(observed), *first)),))
     steps = (*first, *_next_group(observed, config, now))
     if not steps and not gone:
         left = sorted(_left(observed, config)) if config.kubernetes.enable_secrets_deletion else []
@@ -159,8 +161,11 @@ def _next_group(observed: Observed, config: OperatorConfiguration, now: datetime
         if views := members_of(group, observed, config):
             for kind, view in views:
                 yield from release_operation(view, DELETED)
-                if not view.metadata.deleting and not (kind == "Pod" and view.metadata.name in last):
-                    yield _with_keys(observed, _delete(kind, view, group))
+                if view.metadata.deleting or (kind == "Pod" and view.metadata.name in last):
+                    continue
+                is_leader = kind == "Pod" and observed.leader is not None and observed.leader.name == view.metadata.name
+                waits = tuple(await_consumers(observed, now)) if is_leader else ()
+                yield from waits or (_with_keys(observed, _delete(kind, view, group)),)
             yield Wait(reason=f"{len(views)} objects are being deleted", seconds=RECHECK)
             return
 

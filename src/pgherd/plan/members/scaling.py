@@ -10,7 +10,7 @@ unknown (spec lifecycle W-13), unless the cluster has never had data. If the mem
 
 A missing StatefulSet is created large enough to adopt all existing pods. Scaling to zero is an explicit request and is
 immediate. Hibernation first scales down to member 0, which then has every row
-(:mod:`pgherd.plan.volumes.last_leader`).
+(:mod:`pgherd.plan.volumes.last_leader`), and waits for standby clusters (:mod:`pgherd.plan.volumes.consumers`).
 """
 
 from __future__ import annotations
@@ -30,6 +30,7 @@ from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
+from pgherd.plan.volumes.consumers import await_consumers
 from pgherd.plan.volumes.start_order import members_with_data_first, starts_alone
 
 RECHECK = 10.0
@@ -90,6 +91,8 @@ def _hibernate(cluster: Cluster, current: int) -> Scale:
         return _shrink(cluster, current, 1)
     if any(instance.ordinal for instance in cluster.observed.instances):
         return Scale(current, (Wait(reason=STILL_THERE, seconds=RECHECK),), disturbs=True)
+    if waits := tuple(await_consumers(cluster.observed, cluster.now)):
+        return Scale(current, waits, disturbs=True)
     return Scale(0, disturbs=True)
 
 

@@ -22,6 +22,7 @@ from pgherd.plan.members.zalando_statefulset import statefulset_differences
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import after_others
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
+from pgherd.plan.volumes.consumers import plan_consumers
 from pgherd.plan.volumes.last_leader import plan_hibernation_mark
 from pgherd.plan.volumes.stale_state import plan_stale_state
 from pgherd.plan.volumes.start_order import why_not_start
@@ -54,6 +55,7 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     if is_stopped and manifest["spec"]["replicas"] and (reason := why_not_start(cluster)):
         yield Blocked("the start of the members", reason, alarm=True)
         return
+    yield from plan_consumers(cluster)
     yield from plan_hibernation_mark(cluster, scale.replicas)
     manifest = {**manifest, "spec": {**manifest["spec"], "replicas": scale.replicas}}
     if renews and cluster.context.verdicts.against_new_pods:

@@ -8,40 +8,15 @@ import pytest
 
 from pgherd.facts.secret import Secret
 from pgherd.patroni.login import api_password
-from pgherd.plan.plan import Plan
 from pgherd.planning.passes import plan_tear_down
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.desired.golden.files import PASSWORD
-from tests.pgherd.plan.claims import claim
+from tests.pgherd.plan.volumes.kept_claims import KEEP, LED, after, claims, deletion
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, SYNC, One, deleted, effects, lines, observed, plan
 
-ASLEEP, LED, POSTPONED = "pgherd.io/asleep", "pgherd.io/led", "pgherd.io/switchover-postponed"
-KEEP = {"enable_persistent_volume_claim_deletion": False}
+ASLEEP, POSTPONED = "pgherd.io/asleep", "pgherd.io/switchover-postponed"
 SWITCH = "switch over from acid-demo-1 to acid-demo-0"
 MARK = "mark as the newest data on PersistentVolumeClaim/pgdata-acid-demo-1"
-
-
-def claims(*ordinals: int, **led: str) -> list[dict[str, Any]]:
-    """``led``: marks as ``member_ORDINAL``."""
-    made = [claim(f"pgdata-acid-demo-{ordinal}", "5Gi") for ordinal in ordinals]
-    for ordinal, one in zip(ordinals, made, strict=True):
-        if mark := led.get(f"member_{ordinal}"):
-            one["metadata"] = {**one["metadata"], "annotations": {LED: mark}}
-    return made
-
-
-def deletion(members: list[One], extra: Any = None, options: Any = KEEP, patroni: str = "", **more: Any) -> Plan:
-    around = {"metadata": deleted(), "extra": claims(0, 1) if extra is None else extra, "patroni": patroni}
-    return plan_tear_down(observed(members, **around, **more), configuration(**options), NOW).plan
-
-
-def after(made: Plan, kept: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Return the claims with the annotations that the plan writes."""
-    for step in made.effects:
-        for metadata in (one["metadata"] for one in kept if one["metadata"]["name"] == getattr(step, "name", "")):
-            annotations = metadata.get("annotations", {}) | step.patch["metadata"]["annotations"]
-            metadata["annotations"] = {key: value for key, value in annotations.items() if value}
-    return kept
 
 
 def test_a_new_cluster_starts_member_0_alone_if_it_was_the_last_leader() -> None:

@@ -1,0 +1,55 @@
+"""A standby cluster has every commit of a source that is stopped under writes, although that source switches over."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.platform.clusters import Cluster, Writer
+from tests.support.platform.platforms import Platform, eventually
+from tests.system.e2e.commands import command
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-stopped-source")]
+
+
+def source_and_standby(machine: Platform, name: str) -> tuple[Cluster, Cluster]:
+    """Return a source whose member 1 leads, and its standby, which is slow to reconnect."""
+    source = Cluster(machine.api, name).create(numberOfInstances=2)
+    source.wait_settled(members=2)
+    command(machine, "switchover", name, "--to", f"{name}-1")
+    slow = {**source.resource["spec"]["postgresql"], "parameters": {"wal_retrieve_retry_interval": "20s"}}
+    standby = Cluster(machine.api, f"{name}-b")
+    standby.create(numberOfInstances=1, standby={"standby_host": name}, postgresql=slow)
+    standby.wait_settled(members=1)
+    eventually(lambda: standby.condition("Replicating").get("status") == "True", "the standby streams")
+    return source, standby
+
+
+def missing_rows(cluster: Cluster, writer: Writer) -> set[int]:
+    with cluster.connect() as session:
+        return writer.acknowledged - {number for (number,) in session.execute("SELECT number FROM written")}
+
+
+def test_a_hibernation_waits_for_the_standby(machine: Platform) -> None:
+    source, standby = source_and_standby(machine, "acid-asleep")
+
+    with Writer(source) as writer:
+        writer.progress()
+        command(machine, "hibernate", source.name)
+        eventually(lambda: "the cluster is hibernated" in source.condition("Ready")["message"], "the source stops")
+    command(machine, "promote", standby.name)
+
+    assert missing_rows(standby, writer) == set()
+    assert source.condition("Ready")["message"].endswith(f"Streaming when the primary stopped: {standby.name}")
+
+
+def test_a_deletion_that_keeps_the_volumes_waits_for_the_standby(machine: Platform) -> None:
+    machine.configure(kubernetes={"enable_persistent_volume_claim_deletion": False, "enable_finalizers": True})
+    source, standby = source_and_standby(machine, "acid-deleted")
+
+    with Writer(source) as writer:
+        writer.progress()
+        machine.api.call("DELETE", source.path)
+        eventually(lambda: machine.api.find(source.path) is None, "the source is deleted")
+    command(machine, "promote", standby.name)
+
+    assert missing_rows(standby, writer) == set()
