@@ -20,6 +20,7 @@ from pgherd.forecast import databases
 from pgherd.forecast.objects import by_others
 from pgherd.forecast.world import World
 from pgherd.plan.leadership.candidates import is_synchronous, maximum_lag
+from pgherd.plan.members.new_standby import lacks_standby, may_be_chosen
 from pgherd.plan.members.restart_order import decreases
 from pgjobs import wal_volume
 
@@ -79,6 +80,17 @@ def members_follow(world: World) -> None:
                 else instance
             )
         )
+
+
+def members_synchronize(world: World) -> None:
+    """Make one more streaming replica synchronous if the primary lacks a standby, as after a change of the mode."""
+    leader, patroni = world.observed.leader, world.observed.patroni
+    if leader is None or not _runs(leader) or not isinstance(patroni, PatroniCluster) or not lacks_standby(patroni):
+        return
+    streaming = (one.member for one in world.observed.instances if one.streams and _runs(one) and not _stays(one))
+    if chosen := next((member for member in streaming if member is not None and may_be_chosen(member)), None):
+        standby = replace(chosen, role=MemberRole.SYNC_STANDBY)
+        world.change_instances(lambda one: replace(one, member=standby) if one.name == standby.name else one)
 
 
 def members_load_configuration(world: World) -> None:

@@ -11,6 +11,7 @@ from pgherd.forecast.members import (
     members_follow,
     members_join,
     members_load_configuration,
+    members_synchronize,
 )
 from pgherd.forecast.pods import controllers_observe, pods_end, pods_start, statefulset_scales
 from pgherd.forecast.world import World
@@ -24,6 +25,7 @@ TRANSITIONS: tuple[Callable[[World], None], ...] = (
     members_elect,
     members_copy,
     members_follow,
+    members_synchronize,
     members_load_configuration,
 )
 """Every state change that happens without the operator."""

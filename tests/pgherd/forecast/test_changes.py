@@ -14,13 +14,16 @@ from tests.pgherd.desired.variations import VARIATIONS, Variation
 from tests.pgherd.forecast.changes import HELD_BACK, POSSIBLE, changed, is_whole, running
 from tests.support.suite.tiers import every, is_exhaustive
 
+DEMOTIONS = ("standby_host", "standby+min_instances")
+SILENT_SOURCE = "far does not answer this preview. If it answers the operator and follows, writes stop at once"
+
 
 @pytest.mark.parametrize("name", every(8, VARIATIONS))
 def test_a_change_finishes_and_can_be_reverted(name: str) -> None:
     variation: Variation = VARIATIONS[name]
     world = changed(running(name), {**variation.base, **variation.spec}, variation.options)
     ahead = until_settled(world)
-    assert not ahead.unforeseen
+    assert ahead.unforeseen == ((SILENT_SOURCE,) if name in DEMOTIONS else ())
     assert all(HELD_BACK[name] in blocked.because for blocked in ahead.blocked)
     assert not until_settled(world).steps, "nothing is left to do"
     assert is_whole(until_settled(changed(world.observed, variation.base, {})))

@@ -56,6 +56,15 @@ def test_a_single_member_has_no_switchover_candidate() -> None:
     assert steps([LEADER], spec=LARGE, was=SMALL) == ["1 apply StatefulSet/acid-demo", f"2 recreate Pod/{ZERO}"]
 
 
+def test_a_rolling_update_goes_on_after_synchronous_mode_is_turned_on() -> None:
+    ahead = steps([LEADER, REPLICA], spec={"patroni": {"synchronous_mode": True}, **LARGE}, was=SMALL)
+    assert [step.partition(" ")[2] for step in ahead[-3:]] == [
+        f"recreate Pod/{ONE}",
+        f"switch over from {ZERO} to {ONE}",
+        f"recreate Pod/{ZERO}",
+    ]
+
+
 def test_a_synchronous_cluster_switches_over_to_a_synchronous_standby() -> None:
     synchronous = {"patroni": {"synchronous_mode": True}}
     ahead = steps([LEADER, REPLICA, SYNC], spec={**synchronous, **LARGE}, was={**synchronous, **SMALL})

@@ -27,13 +27,14 @@ def is_becoming_synchronous(observed: Observed, replica: Instance, now: datetime
     leader, patroni, member = observed.leader, observed.patroni, replica.member
     if leader is None or leader is replica or knows_settings(leader) or member is None or not replica.running:
         return False
-    if not isinstance(patroni, PatroniCluster) or not _lacks_standby(patroni) or not _may_be_chosen(member):
+    if not isinstance(patroni, PatroniCluster) or not lacks_standby(patroni) or not may_be_chosen(member):
         return False
     promoted = _last_promotion(observed.known_state.timelines)
     return member.state == "streaming" or (promoted is not None and now - promoted < REJOINS_WITHIN)
 
 
-def _lacks_standby(patroni: PatroniCluster) -> bool:
+def lacks_standby(patroni: PatroniCluster) -> bool:
+    """True if the primary has fewer synchronous standbys than its configuration asks for."""
     dynamic, leader = patroni.dynamic, patroni.leader
     if isinstance(dynamic, Unknown) or leader is None or leader.role is not MemberRole.LEADER:
         return False
@@ -42,7 +43,8 @@ def _lacks_standby(patroni: PatroniCluster) -> bool:
     return is_synchronous(dynamic) and present < (int(desired) if desired.isdecimal() else 1)
 
 
-def _may_be_chosen(member: Member) -> bool:
+def may_be_chosen(member: Member) -> bool:
+    """True if the member is not synchronous yet, and its tags allow that."""
     is_excluded = any(member.tags.get(tag) for tag in ("nosync", "replicatefrom"))
     return not member.is_synchronous and member.may_lead and not is_excluded
 
