@@ -180,6 +180,17 @@ def test_clones() -> None:
         reader.run("--to-cluster")
         reader.sql("INSERT INTO orders DEFAULT VALUES", "acid-b")
         reader.wait_for_sql(COUNT, 1, cluster="acid-shop")
+        stop_the_source_first(reader)
+
+
+def stop_the_source_first(reader: Reader) -> None:
+    reader.shell("pgherd switchover acid-b --to-cluster acid-shop --yes")
+    reader.turn_to("acid-shop")
+    reader.sql("INSERT INTO orders DEFAULT VALUES")
+    reader.run("pgherd hibernate")
+    reader.compare_status("Streaming when the primary stopped")
+    reader.run("pgherd promote acid-b")
+    assert reader.sql(f"{COUNT} WHERE NOT pg_is_in_recovery()", "acid-b") == 2
 
 
 def interrupt_a_standby(reader: Reader) -> None:
