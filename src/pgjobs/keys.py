@@ -370,7 +370,7 @@ WAL_CONSUMERS = _annotation(
     "pgherd.io/wal-consumers",
     _CLAIM,
     _OPERATOR,
-    "The standby clusters and subscribers of a cluster that stops, and which of them have not reconnected.",
+    "The standby clusters and subscribers of a cluster that stops. Its last member waits for them.",
 )
 CREATED_FOR_WAL = _annotation(
     "pgherd.io/wal-volume",
@@ -408,6 +408,12 @@ BOOTSTRAPPED_BY = _annotation(
     "Patroni's config object",
     _POD,
     "The member that bootstraps. In etcd, it is a key of this name.",
+)
+WAL_END = _annotation(
+    "pgherd.io/wal-end",
+    "Patroni's leader object",
+    _POD,
+    "The WAL position of the last clean shutdown of a primary, in bytes.",
 )
 RECORDED_STORE = _annotation(
     "pgherd.io/store", "master Service", _OPERATOR, "The etcd in which Patroni keeps the cluster's state."

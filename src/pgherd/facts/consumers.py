@@ -1,4 +1,4 @@
-"""The consumers of a cluster's WAL: standby clusters, subscribers and other programs that stream from its members.
+"""The consumers of a cluster's WAL: standby clusters, subscribers and other programs that stream from its leader.
 
 While a cluster stops, they are recorded on the claim of member 0 (:mod:`pgherd.plan.volumes.consumers`).
 """
@@ -10,22 +10,19 @@ from collections import Counter
 
 import msgspec
 
-from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
 from pgjobs.keys import WAL_CONSUMERS
 
-_TEMPORARY = ("pgherd", "pg_basebackup")
-"""Beginnings of the names of streams that end with a copy or a job."""
+_TEMPORARY = ("pgherd", "pg_basebackup", "Patroni")
+"""Beginnings of the names of connections that end with a copy, a job or a question."""
+_VARYING = re.compile(r"^standby:|-[0-9]+$")
+"""A standby cluster may return with another leader, and with or without its prefix."""
 
 
 class Consumers(msgspec.Struct, frozen=True):
-    """The ``names`` that have streamed since the stop was requested.
-
-    ``missing``: those that do not stream from the last member. ``waits_since``: when it began to wait, as a Unix time.
-    """
+    """The ``names`` that have streamed since the stop was requested, and the Unix time at which the wait began."""
 
     names: frozenset[str] = frozenset()
-    missing: frozenset[str] = frozenset()
     waits_since: int | None = None
 
 
@@ -38,12 +35,10 @@ def recorded_consumers(observed: Observed) -> Consumers:
         return Consumers()
 
 
-def consumers_of(observed: Observed, sender: Instance, *states: str) -> frozenset[str]:
-    """Return the consumers whose stream from a member is in one of the ``states`` of ``pg_stat_replication``.
-
-    A name loses its ordinal, because a standby cluster may return with another leader.
-    """
-    streams = sender.status.senders if sender.status is not None else ()
+def connected_consumers(observed: Observed, *states: str) -> frozenset[str]:
+    """Return the consumers whose stream from the leader is in one of the ``states`` of ``pg_stat_replication``."""
+    leader = observed.leader
+    streams = leader.status.senders if leader is not None and leader.status is not None else ()
     connected = Counter(name for name, state in streams if state in states and not name.startswith(_TEMPORARY))
-    members = Counter(one.name for one in observed.instances if one.name != sender.name)
-    return frozenset(re.sub(r"-[0-9]+$", "", name) for name in connected - members)
+    replicas = Counter(one.name for one in observed.instances if not one.is_leader)
+    return frozenset(_VARYING.sub("", name) for name in connected - replicas)

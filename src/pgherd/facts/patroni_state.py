@@ -71,6 +71,17 @@ class SwitchoverRequest:
 
 
 @dataclass(frozen=True)
+class LeaderPosition:
+    """The last WAL position that a leader has published. ``is_end``: it has shut down there, so no commit follows."""
+
+    lsn: int
+    is_end: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.lsn >> 32:X}/{self.lsn & 0xFFFFFFFF:X}"
+
+
+@dataclass(frozen=True)
 class PatroniState:
     """Patroni's state. It is empty for a new cluster, and for Spilo on etcd, which makes no copies.
 
@@ -79,6 +90,7 @@ class PatroniState:
     ``timelines``: Patroni's history as JSON; empty on the first timeline.
     ``objects``: the objects that exist only to hold the state.
     ``is_complete``: false if one kind of object could not be read, so that there may be more.
+    ``position``: None with etcd, whose copies lack it.
     """
 
     locks: tuple[Lock, ...] = ()
@@ -88,6 +100,7 @@ class PatroniState:
     switchover: SwitchoverRequest | None = None
     objects: tuple[StateObject, ...] = ()
     is_complete: bool = True
+    position: LeaderPosition | None = None
 
     @property
     def lock_holder(self) -> str:

@@ -50,6 +50,12 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
         return not handled or not (is_rolled_out or status.get("PostgresClusterStatus", "") in SETTLED)
 
     @property
+    def is_hibernated(self) -> bool:
+        """True if ``spec.hibernated`` is set, even in a manifest that is invalid otherwise."""
+        spec = msgspec.json.decode(self.spec)
+        return isinstance(spec, dict) and spec.get("hibernated") is True
+
+    @property
     def loses_conditions(self) -> bool:
         """True if there is a status without conditions: the API server drops them, as its definition lacks them."""
         status = msgspec.json.decode(self.status)

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.key import Key
+from pgherd.facts.patroni_state import LeaderPosition
 from pgherd.facts.unknown import Unknown
 from pgjobs.writer import Position, Record
 
@@ -16,8 +18,9 @@ class SourceCluster:
 
     ``name``: of its Service, with the namespace if that is another. ``address``: of the Service. ``secrets``: role →
     Secret with its password, of a source in the same namespace. ``clone_secret``: name of the Secret with which a clone
-    reads its source, where the name template does not give it. ``uid``: of its manifest. ``running_member``: one of its
-    pods that runs on a reachable node.
+    reads its source, where the name template does not give it. ``key`` and ``uid``: of its manifest.
+    ``running_member``: one of its pods that runs on a reachable node. ``hibernated_at``: its last WAL position, if it
+    is hibernated.
     """
 
     name: str = ""
@@ -26,6 +29,8 @@ class SourceCluster:
     clone_secret: str = ""
     uid: str = ""
     running_member: str = ""
+    key: Key = field(default_factory=lambda: Key("", ""))
+    hibernated_at: LeaderPosition | None = None
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ from dataclasses import replace
 from pgherd.desired.network.endpoints import desired_adopted
 from pgherd.desired.patroni.dynamic_configuration import configuration_patch
 from pgherd.desired.patroni.standby_section import standby_change
+from pgherd.facts.consumers import connected_consumers, recorded_consumers
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole, MemberStatus, PatroniCluster, PendingChange
 from pgherd.facts.minor_versions import data_writer
@@ -91,6 +92,15 @@ def members_synchronize(world: World) -> None:
     if chosen := next((member for member in streaming if member is not None and may_be_chosen(member)), None):
         standby = replace(chosen, role=MemberRole.SYNC_STANDBY)
         world.change_instances(lambda one: replace(one, member=standby) if one.name == standby.name else one)
+
+
+def consumers_reconnect(world: World) -> None:
+    """Let the standby clusters and subscribers for which a stopping cluster waits stream from its leader."""
+    leader = world.observed.leader
+    missing = recorded_consumers(world.observed).names - connected_consumers(world.observed, "streaming")
+    if missing and leader is not None and leader.status is not None:
+        status = replace(leader.status, senders=(*leader.status.senders, *((name, "streaming") for name in missing)))
+        world.change_instances(lambda one: replace(one, status=status) if one.is_leader else one)
 
 
 def members_load_configuration(world: World) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.members import (
+    consumers_reconnect,
     members_copy,
     members_elect,
     members_follow,
@@ -26,6 +27,7 @@ TRANSITIONS: tuple[Callable[[World], None], ...] = (
     members_copy,
     members_follow,
     members_synchronize,
+    consumers_reconnect,
     members_load_configuration,
 )
 """Every state change that happens without the operator."""

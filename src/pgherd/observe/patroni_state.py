@@ -12,13 +12,21 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
-from pgherd.facts.patroni_state import NO_CONFIGURATION, Lock, PatroniState, StateKey, StateObject, SwitchoverRequest
+from pgherd.facts.patroni_state import (
+    NO_CONFIGURATION,
+    LeaderPosition,
+    Lock,
+    PatroniState,
+    StateKey,
+    StateObject,
+    SwitchoverRequest,
+)
 from pgherd.facts.store import IN_ENDPOINTS
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.facts.workloads import StatefulSet
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
-from pgjobs.keys import COPY_OF, LOCK_VERSION
+from pgjobs.keys import COPY_OF, LOCK_VERSION, WAL_END
 
 if TYPE_CHECKING:  # it imports the models, which reading commands avoid
     from pgherd.facts.observed import Children
@@ -58,6 +66,7 @@ def read_patroni_state(cluster: str, children: Children, unread: Mapping[str, st
         switchover=_switchover(found for (_, key), found in annotations.items() if key is StateKey.FAILOVER),
         objects=tuple(_state_object(kind, key, view) for (kind, key), view in views.items()),
         is_complete=not reasons,
+        position=_position(cluster, children),
     )
 
 
@@ -68,6 +77,20 @@ def _in_order(cluster: str, children: Children) -> Sequence[Resource[Any]]:
     return RESOURCES[::-1] if uses_endpoints else RESOURCES
 
 
+def _leader_object(cluster: str, kind: str, children: Children) -> View | None:
+    return children.get(kind, {}).get(cluster if kind == ENDPOINTS.kind else object_name(cluster, StateKey.LEADER))
+
+
+def _position(cluster: str, children: Children) -> LeaderPosition | None:
+    """Read only the store of the StatefulSet, because an earlier one has an earlier position."""
+    statefulset = children.get("StatefulSet", {}).get(cluster)
+    store = statefulset.store if isinstance(statefulset, StatefulSet) else None
+    view = _leader_object(cluster, store.objects, children) if store is not None and not store.is_etcd else None
+    annotations = view.metadata.annotations if view is not None else {}
+    text = annotations.get("optime", "")
+    return LeaderPosition(int(text), annotations.get(WAL_END) == text) if text.isdecimal() and int(text) else None
+
+
 def _locks(
     cluster: str,
     resources: Iterable[Resource[Any]],
@@ -75,8 +98,7 @@ def _locks(
     annotations: Mapping[tuple[str, StateKey], Annotations],
 ) -> Iterator[Lock]:
     for kind in (resource.kind for resource in resources):
-        name = cluster if kind == ENDPOINTS.kind else object_name(cluster, StateKey.LEADER)
-        view = children.get(kind, {}).get(name)
+        view = _leader_object(cluster, kind, children)
         if view is None or not (holder := view.metadata.annotations.get("leader")):
             continue
         sync, config = (annotations.get((kind, key), {}) for key in (StateKey.SYNC, StateKey.CONFIG))

@@ -17,12 +17,15 @@ from pgherd.facts.draining_nodes import lost
 from pgherd.facts.key import Key
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED
+from pgherd.facts.patroni_state import LeaderPosition
 from pgherd.facts.services import Service
 from pgherd.facts.source import SourceCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
-from pgherd.kube.resources import PODS, POSTGRESQLS, SECRETS, SERVICES
+from pgherd.kube.resources import PODS, POSTGRESQLS, SECRETS, SERVICES, STATEFUL_SETS
 from pgherd.observe.instances import instances
+from pgherd.observe.patroni_state import RESOURCES as STATE_RESOURCES
+from pgherd.observe.patroni_state import read_patroni_state
 from pgjobs.writer import record_in
 
 
@@ -59,8 +62,18 @@ def _managed(caches: Caches, key: Key) -> SourceCluster:
         return SourceCluster()
     pods = (pod for pod in caches.children(PODS, key) if pod.metadata.name.rpartition("-")[0] == key.name)
     members = instances(pods, NOT_ASKED, "", lost(caches.nodes()))
-    running = (one.name for one in members if one.running and not one.lost and not one.terminating)
-    return SourceCluster(uid=resource.metadata.uid, running_member=next(running, ""))
+    is_hibernated = resource.is_hibernated
+    # The last pod of a hibernation publishes its position only as it ends.
+    running = (one.name for one in members if one.running and not one.lost and (is_hibernated or not one.terminating))
+    position = _position(caches, key) if is_hibernated else None
+    return SourceCluster(key=key, uid=resource.metadata.uid, running_member=next(running, ""), hibernated_at=position)
+
+
+def _position(caches: Caches, key: Key) -> LeaderPosition | None:
+    kinds = (kind for kind in (STATEFUL_SETS, *STATE_RESOURCES) if kind in caches.child_resources)
+    children = {kind.kind: {view.metadata.name: view for view in caches.children(kind, key)} for kind in kinds}
+    state = read_patroni_state(key.name, children)
+    return None if isinstance(state, Unknown) else state.position
 
 
 def _followed(patroni: PatroniCluster | Unknown) -> str:

@@ -9,13 +9,13 @@ import pytest
 
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.no_data import has_data
-from pgherd.facts.patroni_state import PatroniState, SwitchoverRequest
+from pgherd.facts.patroni_state import LeaderPosition, PatroniState, SwitchoverRequest
 from pgherd.facts.store import IN_CONFIG_MAPS, IN_ENDPOINTS, Store
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.observe.patroni_state import read_patroni_state
-from pgjobs.keys import COPY_OF
-from tests.pgherd.plan.worlds import observed
+from pgjobs.keys import COPY_OF, WAL_END
+from tests.pgherd.plan.worlds import LEADER, observed
 
 NOON = datetime(2026, 5, 4, 12, tzinfo=UTC)
 
@@ -89,3 +89,22 @@ def test_a_damaged_configuration_is_unknown(text: str) -> None:
 )
 def test_a_requested_switchover(time: str, expected: SwitchoverRequest | None) -> None:
     assert read(ConfigMap=objects(a_failover={"leader": "a-0", "scheduled_at": time})).switchover == expected
+
+
+@pytest.mark.parametrize(
+    ("annotations", "options", "position"),
+    [
+        ({"optime": "90", WAL_END: "90"}, {}, LeaderPosition(90, is_end=True)),
+        ({"optime": "95", WAL_END: "90"}, {}, LeaderPosition(95)),
+        ({"optime": "90"}, {}, LeaderPosition(90)),
+        ({"optime": "0", WAL_END: "0"}, {}, None),
+        ({"optime": "90", WAL_END: "90"}, {"etcd_host": "etcd:2379"}, None),
+    ],
+)
+def test_only_the_position_of_the_last_shutdown_is_the_end_of_the_wal(annotations, options, position) -> None:
+    children = {
+        "StatefulSet": observed([LEADER], options=options).children["StatefulSet"],
+        "ConfigMap": objects(acid_demo_leader=annotations),
+        "Endpoints": objects(acid_demo=annotations),
+    }
+    assert read_patroni_state("acid-demo", children).position == position

@@ -188,7 +188,8 @@ def stop_the_source_first(reader: Reader) -> None:
     reader.turn_to("acid-shop")
     reader.sql("INSERT INTO orders DEFAULT VALUES")
     reader.run("pgherd hibernate")
-    reader.compare_status("Streaming when the primary stopped")
+    reader.compare_status("Its commits end at")
+    reader.replacements["0/5000028"] = reader.cluster().condition("Ready")["message"].rpartition(" ")[2]
     reader.run("pgherd promote acid-b")
     assert reader.sql(f"{COUNT} WHERE NOT pg_is_in_recovery()", "acid-b") == 2
 

@@ -18,6 +18,7 @@ from pgherd.facts.source import Alive, Silent, SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import maximum_lag
+from pgherd.plan.leadership.hibernated_source import lacks_hibernated_wal
 from pgherd.plan.leadership.pair import (
     DURING_PAUSE,
     RoleChange,
@@ -127,7 +128,7 @@ def _own_obstacle(cluster: Cluster, change: RoleChange, decision: Decision) -> s
     if change.promotes:
         server, data = older_members(observed).get(leader.name if leader else ""), data_writer(observed)
         too_old = promotion_refusal(observed.key.name, server, data) if server and data else ""
-        return passes_stop(observed, is_forced=False) or lacks_promised_data(observed) or too_old
+        return passes_stop(observed, is_forced=False) or _lacks_data(observed) or too_old
     if not change.host:
         return "a writable cluster can only become a standby of a host that replicates from it, not of an archive"
     primary, source = leader_server(observed), observed.source
@@ -170,7 +171,12 @@ def _blocked(cluster: Cluster, change: RoleChange, because: str) -> Blocked:
         what = f"following {source_name(observed, cluster.context)}".strip()
         return Blocked(what, because, seconds=RECHECK, needs_user=bool(cannot_follow(cluster)))
     is_older = observed.leader is not None and observed.leader.name in older_members(observed)
-    return Blocked("the promotion", because, RECHECK, needs_user=is_older or bool(lacks_promised_data(observed)))
+    return Blocked("the promotion", because, RECHECK, needs_user=is_older or bool(_lacks_data(observed)))
+
+
+def _lacks_data(observed: Observed) -> str:
+    is_silent = isinstance(observed.source, Silent)
+    return lacks_promised_data(observed) or (lacks_hibernated_wal(observed) if is_silent else "")
 
 
 def _no_leader(change: RoleChange) -> str:

@@ -7,7 +7,7 @@ The same facts give the same status, so an idle pass writes nothing.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
 
@@ -19,7 +19,6 @@ from pgherd.api.types import END_OF_LIFE_VERSIONS
 from pgherd.conditions.details import DETAILS, Details, has_details
 from pgherd.errors import ManifestError, Misnamed
 from pgherd.facts.admission import is_held
-from pgherd.facts.consumers import Consumers, recorded_consumers
 from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import switches_data
@@ -265,16 +264,10 @@ def _stopped(observed: Observed) -> DerivedCondition:
         return DerivedCondition(ConditionType.READY, False, Reason.NO_INSTANCES, "spec.numberOfInstances is 0")
     state = f"{_NO_WRITES}, and the hibernation is not complete" if observed.instances else "the cluster is hibernated"
     message = f"{state} (spec.hibernated); pgherd wake {observed.key.name} starts it"
-    consumers = () if observed.instances else _last_consumers(recorded_consumers(observed))
-    return DerivedCondition(ConditionType.READY, False, Reason.HIBERNATED, ". ".join((message, *consumers)))
-
-
-def _last_consumers(record: Consumers) -> Iterator[str]:
-    """Say which standby clusters and subscribers were connected to a hibernated cluster at its stop."""
-    if streaming := record.names - record.missing:
-        yield f"Streaming when the primary stopped: {', '.join(sorted(streaming))}"
-    if record.missing:
-        yield f"Not reconnected in time, and may lack the last commits: {', '.join(sorted(record.missing))}"
+    position = observed.known_state.position
+    if position is not None and position.is_end and not observed.instances:
+        message += f". Its commits end at the WAL position {position}"
+    return DerivedCondition(ConditionType.READY, False, Reason.HIBERNATED, message)
 
 
 def _writable(facts: StatusFacts, primary: Instance) -> DerivedCondition:

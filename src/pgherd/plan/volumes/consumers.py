@@ -5,7 +5,8 @@ or a deletion ends those streams, and the new primary accepts writes before they
 these commits, and its promotion would lose them.
 
 Invariant: a consumer is recorded before the step that ends its stream. The wait for it ends after ``PATIENCE``, because
-it may be gone for good. The record then says that it was missing, and stays until the cluster starts again.
+it may be gone for good. A stream does not prove that the last WAL has arrived, so a promotion compares positions
+(:mod:`pgherd.plan.leadership.hibernated_source`).
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from datetime import datetime
 import msgspec
 from msgspec.structs import replace
 
-from pgherd.facts.consumers import Consumers, consumers_of, recorded_consumers
+from pgherd.facts.consumers import Consumers, connected_consumers, recorded_consumers
 from pgherd.facts.observed import Observed
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject, Step, Wait
@@ -38,23 +39,30 @@ def plan_consumers(cluster: Cluster) -> Iterator[PatchObject]:
 
 
 def record_consumers(observed: Observed) -> Iterator[PatchObject]:
-    """Add the present consumers of all members to the record."""
-    record = recorded_consumers(observed)
-    present = (consumers_of(observed, one, "catchup", "streaming") for one in observed.instances)
-    yield from _write(observed, replace(record, names=record.names.union(*present)), "they need the last commits")
+    """Add the leader's present consumers to the record. Those of a replica could not return, because it stops first."""
+    record = _with_present(observed)
+    yield from _write(observed, record, _why(record.names))
 
 
 def await_consumers(observed: Observed, now: datetime) -> Iterator[Step]:
     """Yield what must happen before the leader may stop; nothing once it may."""
-    record, leader, seconds = recorded_consumers(observed), observed.leader, int(now.timestamp())
-    missing = record.names if leader is None else record.names - consumers_of(observed, leader, "streaming")
-    names = ", ".join(sorted(missing))
-    if missing != record.missing:
-        changed = replace(record, missing=missing, waits_since=record.waits_since or seconds)
-        yield from _write(observed, changed, f"not streaming: {names}" if missing else "all of them stream")
-        yield Wait(reason="the consumers of the WAL are recorded before the last member stops", seconds=RECHECK)
-    elif missing and 0 <= seconds - (record.waits_since or 0) < PATIENCE:
-        yield Wait(reason=f"{names} may reconnect within {PATIENCE} s, to get the last commits", seconds=RECHECK)
+    record, seconds = _with_present(observed), int(now.timestamp())
+    missing = record.names - connected_consumers(observed, "streaming")
+    since = record.waits_since or seconds
+    # Without the claim, the wait would have no beginning, and so no end.
+    if missing and 0 in observed.volumes.retained and 0 <= seconds - since < PATIENCE:
+        yield from _write(observed, replace(record, waits_since=since), "the wait begins")
+        yield Wait(reason=_why(missing), seconds=RECHECK)
+
+
+def _with_present(observed: Observed) -> Consumers:
+    record = recorded_consumers(observed)
+    # Between two timelines, a connection is in the state "startup" again.
+    return replace(record, names=record.names | connected_consumers(observed, "startup", "catchup", "streaming"))
+
+
+def _why(names: frozenset[str]) -> str:
+    return f"the last member waits up to {PATIENCE} s until it streams to {', '.join(sorted(names))}"
 
 
 def _write(observed: Observed, record: Consumers, reason: str) -> Iterator[PatchObject]:
@@ -68,6 +76,6 @@ def _write(observed: Observed, record: Consumers, reason: str) -> Iterator[Patch
         namespace=claim.metadata.namespace,
         name=claim.metadata.name,
         patch={"metadata": {"annotations": {WAL_CONSUMERS: text}}},
-        what="record the consumers of the WAL" if text else "remove the record of the WAL's consumers",
+        what=f"{'record' if text else 'remove the record of'} standby clusters and subscribers",
         uid=claim.metadata.uid,
     )

@@ -11,6 +11,9 @@ at once. The same holds for a standby cluster, whose source has all commits.
 During a rollback, the key is also released at once, and the WAL position is cleared. It belongs to the abandoned data,
 and would make the member with the previous data look like a lagging replica forever. That member clears it too, but a
 leader that notices the rollback late publishes it again.
+
+Patroni publishes its WAL position in each cycle, and once more after a clean shutdown. Only that last one includes all
+commits, so in Kubernetes it also goes into an annotation of its own.
 """
 
 from __future__ import annotations
@@ -22,6 +25,7 @@ from pgherd_instance.dcs.client import clear_position
 from pgherd_instance.dcs.writes import writes_of
 from pgherd_instance.patroni.features.upgrades import has_other_data
 from pgherd_instance.system.patching import Original, add, wrap
+from pgjobs.keys import WAL_END
 
 logger = logging.getLogger(__name__)
 
@@ -38,6 +42,7 @@ def install() -> None:
     for dcs in ("patroni.dcs.AbstractDCS", "patroni.dcs.kubernetes.Kubernetes"):
         wrap(f"{dcs}.delete_leader", _release_if_lossless)
         wrap(f"{dcs}.write_leader_optime", _write_position)
+    wrap("patroni.dcs.kubernetes.Kubernetes.patch_or_create", _mark_last_position)
 
 
 def note_shutdown(shutdown: Original, ha: Any) -> None:
@@ -62,6 +67,15 @@ def _release_if_lossless(release: Original, dcs: Any, leader: Any, last_lsn: int
 def _write_position(write: Original, dcs: Any, last_lsn: int) -> None:
     if not (dcs.own_shutdown and dcs.own_shutdown.is_rollback):
         write(dcs, last_lsn)
+
+
+def _mark_last_position(
+    write: Original, dcs: Any, name: str, annotations: dict[str, Any], *arguments: Any, **options: Any
+) -> Any:
+    # A renewal of the lock, which a cancelled task may still send, has a position from before the shutdown.
+    if dcs.own_shutdown and "optime" in annotations and "renewTime" not in annotations:
+        annotations = {**annotations, WAL_END: annotations["optime"]}
+    return write(dcs, name, annotations, *arguments, **options)
 
 
 def failover_is_lossless(ha: Any, last_lsn: int | None) -> bool:

@@ -6,16 +6,16 @@ import json
 
 import pytest
 
+from pgherd.forecast.forecast import forecast
 from pgherd.plan.steps import Apply
 from pgherd.plan.volumes.consumers import PATIENCE
 from pgjobs.keys import WAL_CONSUMERS
-from tests.pgherd.plan.statuses import conditions
 from tests.pgherd.plan.volumes.kept_claims import after, claims, deletion
-from tests.pgherd.plan.worlds import CRASHING, LEADER, NOW, REPLICA, effects, lines, plan
+from tests.pgherd.plan.worlds import CRASHING, LEADER, NOW, REPLICA, effects, lines, make_cluster, plan
 
-RECORD = "record the consumers of the WAL on PersistentVolumeClaim/pgdata-acid-demo-0"
+RECORD = "record standby clusters and subscribers on PersistentVolumeClaim/pgdata-acid-demo-0"
 SWITCH = "switch over from acid-demo-1 to acid-demo-0"
-WAIT = "wait (acid-b may reconnect within 60 s, to get the last commits)"
+WAIT = "wait (the last member waits up to 60 s until it streams to acid-b)"
 SECONDS = int(NOW.timestamp())
 
 
@@ -40,8 +40,8 @@ def hibernation(kept, *members):
     return made
 
 
-def stops(made):
-    manifests = (step.manifest for step in made.steps if isinstance(step, Apply))
+def stops(steps):
+    manifests = (step.manifest for step in steps if isinstance(step, Apply))
     return any(one["kind"] == "StatefulSet" and one["spec"]["replicas"] == 0 for one in manifests)
 
 
@@ -50,36 +50,33 @@ def test_a_hibernation_waits_for_the_standby_that_its_switchover_has_disconnecte
     steps = effects(hibernation(kept, REPLICA, sending(LEADER, "acid-demo-0", "acid-b-0")), "pods")
     assert steps.index(RECORD) < steps.index(SWITCH)
 
-    assert not stops(hibernation(kept, LEADER))
+    assert not stops(hibernation(kept, LEADER).steps)
+    assert record_of(kept) == {"names": ["acid-b"], "waits_since": SECONDS}
     assert WAIT in lines(hibernation(kept, LEADER), "pods")
     assert WAIT in lines(hibernation(kept, sending(LEADER, "acid-b-0", state="catchup")), "pods")
 
-    with_another_leader = sending(LEADER, "acid-b-1")
-    assert not stops(hibernation(kept, with_another_leader)), "the record is corrected first"
-    assert stops(hibernation(kept, with_another_leader))
-    assert record_of(kept)["missing"] == []
+    assert stops(hibernation(kept, sending(LEADER, "standby:acid-b-1")).steps)
 
 
 def test_a_standby_that_keeps_its_stream_does_not_delay_the_stop():
     kept = claims(0)
-    assert stops(hibernation(kept, sending(LEADER, "acid-b-0")))
+    assert stops(hibernation(kept, sending(LEADER, "acid-b-0")).steps)
     assert record_of(kept)["names"] == ["acid-b"]
 
 
 @pytest.mark.parametrize("last_member", [LEADER, LEADER.but(answers=False), CRASHING])
 @pytest.mark.parametrize(("waited", "is_over"), [(PATIENCE - 1, False), (PATIENCE, True), (-3600, True)])
 def test_the_wait_ends(last_member, waited, is_over):
-    kept = recorded(names=["acid-b"], missing=["acid-b"], waits_since=SECONDS - waited)
-    assert stops(hibernation(kept, last_member)) is is_over
-    assert record_of(kept)["missing"] == ["acid-b"]
+    kept = recorded(names=["acid-b"], waits_since=SECONDS - waited)
+    assert stops(hibernation(kept, last_member).steps) is is_over
 
 
 @pytest.mark.parametrize(
     ("streams", "names"),
     [
-        (["acid-demo-0", "pg_basebackup", "pgherd_copy_0a1b"], []),
+        (["acid-demo-0", "pg_basebackup", "pgherd_copy_0a1b", "Patroni"], []),
         (["acid-demo-0", "orders_subscription"], ["orders_subscription"]),
-        (["acid-demo-0", "standby:acid-demo-0"], ["standby:acid-demo"]),
+        (["acid-demo-0", "standby:acid-demo-0"], ["acid-demo"]),
         (["acid-demo-0", "acid-demo-0"], ["acid-demo"]),
         (["acid-demo-1"], ["acid-demo"]),
     ],
@@ -90,29 +87,38 @@ def test_members_and_copies_are_no_consumers(streams, names):
     assert record_of(kept).get("names", []) == names
 
 
-def test_the_consumer_of_a_replica_is_recorded_too():
-    kept = claims(0, 1)
-    hibernation(kept, sending(LEADER, "acid-demo-1"), sending(REPLICA, "acid-b-0"))
+def test_a_standby_between_two_timelines_is_awaited():
+    kept = claims(0)
+    assert not stops(hibernation(kept, sending(LEADER, "acid-b-0", state="startup")).steps)
     assert record_of(kept)["names"] == ["acid-b"]
 
 
+def test_the_consumer_of_a_replica_is_not_awaited():
+    kept = claims(0, 1)
+    hibernation(kept, sending(LEADER, "acid-demo-1"), sending(REPLICA, "acid-b-0"))
+    assert record_of(kept) == {}
+
+
 def test_a_cluster_that_is_awake_has_no_record():
-    kept = recorded(names=["acid-b"], missing=["acid-b"], waits_since=SECONDS - 3600)
+    kept = recorded(names=["acid-b"], waits_since=SECONDS - 3600)
     after(plan([sending(LEADER, "acid-b-0"), REPLICA], extra=kept), kept)
     assert record_of(kept) == {}
 
 
+def test_a_wait_that_cannot_be_recorded_does_not_begin():
+    assert stops(hibernation([], sending(LEADER, "acid-b-0", state="catchup")).steps)
+
+
 def test_a_damaged_record_does_not_hold_the_hibernation():
-    assert stops(hibernation(recorded(names=7), LEADER))
+    assert stops(hibernation(recorded(names=7), LEADER).steps)
 
 
-def test_a_hibernated_cluster_says_who_may_lack_its_last_commits():
-    kept = recorded(names=["acid-b", "acid-c"], missing=["acid-c"], waits_since=SECONDS - 3600)
-    ready = conditions(spec={"hibernated": True}, extra=kept)["Ready"]
-    assert ready.endswith(
-        "starts it. Streaming when the primary stopped: acid-b. "
-        "Not reconnected in time, and may lack the last commits: acid-c"
-    )
+def test_the_forecast_expects_the_standby_to_return():
+    members = [REPLICA, sending(LEADER, "acid-demo-0", "acid-b-0")]
+    cluster = make_cluster(members, spec={"hibernated": True}, was={"numberOfInstances": 2}, extra=claims(0, 1))
+    steps = [one.step for one in forecast(cluster.observed, cluster.config, NOW).steps]
+    assert [step.describe() for step in steps].count(RECORD) == 1
+    assert stops(steps)
 
 
 def test_a_deletion_waits_for_the_standby_that_its_switchover_has_disconnected():
@@ -130,5 +136,4 @@ def test_a_deletion_waits_for_the_standby_that_its_switchover_has_disconnected()
     assert WAIT in lines(waiting := step(LEADER))
     assert effects(waiting) == []
 
-    step(sending(LEADER, "acid-b-0"))
     assert effects(step(sending(LEADER, "acid-b-0"))) == ["delete Pod/acid-demo-0"]

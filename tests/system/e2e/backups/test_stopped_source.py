@@ -24,6 +24,18 @@ def source_and_standby(machine: Platform, name: str) -> tuple[Cluster, Cluster]:
     return source, standby
 
 
+def hibernate(machine: Platform, source: Cluster) -> str:
+    """Stop the source, and return the WAL position at which its commits end."""
+    command(machine, "hibernate", source.name)
+    named = "Its commits end at the WAL position "
+    eventually(lambda: not source.pods() and named in source.condition("Ready")["message"], "the source stops")
+    return source.condition("Ready")["message"].rpartition(" ")[2]
+
+
+def has_replayed(standby: Cluster, position: str) -> bool:
+    return standby.ask(f"SELECT pg_last_wal_replay_lsn() >= '{position}'")
+
+
 def missing_rows(cluster: Cluster, writer: Writer) -> set[int]:
     with cluster.connect() as session:
         return writer.acknowledged - {number for (number,) in session.execute("SELECT number FROM written")}
@@ -34,12 +46,33 @@ def test_a_hibernation_waits_for_the_standby(machine: Platform) -> None:
 
     with Writer(source) as writer:
         writer.progress()
-        command(machine, "hibernate", source.name)
-        eventually(lambda: "the cluster is hibernated" in source.condition("Ready")["message"], "the source stops")
+        end = hibernate(machine, source)
+    eventually(lambda: has_replayed(standby, end), "the standby passes the manual's check")
     command(machine, "promote", standby.name)
 
     assert missing_rows(standby, writer) == set()
-    assert source.condition("Ready")["message"].endswith(f"Streaming when the primary stopped: {standby.name}")
+
+
+def test_a_standby_that_was_away_is_promoted_only_after_its_source_has_woken(machine: Platform) -> None:
+    source, standby = source_and_standby(machine, "acid-missed")
+    command(machine, "hibernate", standby.name)
+    eventually(lambda: not standby.pods(), "the standby stops")
+    with Writer(source) as writer:
+        writer.progress()
+        end = hibernate(machine, source)
+    command(machine, "wake", standby.name)
+    eventually(lambda: standby.condition("Ready").get("status") == "True", "the standby has a leader")
+    assert not eventually(lambda: [has_replayed(standby, end)], "the standby answers")[0]
+
+    standby.change(standby=None)
+    cure = f"has not received. To fix: pgherd wake {source.name} -n "
+    eventually(lambda: cure in standby.condition("Progressing").get("message", ""), "the promotion is held back")
+    command(machine, "wake", source.name)
+    eventually(lambda: has_replayed(standby, end), "the standby gets the rest")
+    hibernate(machine, source)
+    command(machine, "promote", standby.name)
+
+    assert missing_rows(standby, writer) == set()
 
 
 def test_a_deletion_that_keeps_the_volumes_waits_for_the_standby(machine: Platform) -> None:

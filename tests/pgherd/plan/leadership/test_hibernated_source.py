@@ -1,0 +1,45 @@
+"""A standby is not promoted while the volumes of its hibernated source have WAL that it lacks."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from pgherd.desired.patroni.standby_section import SECTION
+from pgherd.facts.key import Key
+from pgherd.facts.patroni_state import LeaderPosition
+from pgherd.facts.source import Silent, SourceCluster
+from pgherd.plan.planner import plan_cluster
+from pgjobs.writer import Record, as_patch
+from tests.pgherd.plan.leadership.pairs import CONFIRMED, OWN, answering
+from tests.pgherd.plan.worlds import STANDBY_LEADER, effects, make_cluster
+
+PROMOTE = "promote the standby cluster"
+
+
+def promotion(position):
+    dynamic = {SECTION: {"host": "acid-source"}} | as_patch(Record(OWN, asks=True))
+    was = {"standby": {"standby_host": "acid-source"}}
+    cluster = make_cluster([STANDBY_LEADER.but(position=1000)], spec={}, was=was, dynamic=dynamic, metadata=CONFIRMED)
+    source = SourceCluster(name="acid-source", key=Key("far", "acid-source"), hibernated_at=position)
+    cluster = replace(cluster, observed=replace(cluster.observed, source_cluster=source))
+    return plan_cluster(answering(cluster, Silent("no route")))
+
+
+@pytest.mark.parametrize("position", [None, LeaderPosition(1000, is_end=True), LeaderPosition(999)])
+def test_a_standby_that_has_all_known_wal_is_promoted(position):
+    assert PROMOTE in effects(promotion(position))
+
+
+@pytest.mark.parametrize("is_end", [False, True])
+def test_a_standby_that_lacks_wal_waits_for_the_user(is_end):
+    made = promotion(LeaderPosition(1001, is_end))
+    assert PROMOTE not in effects(made)
+    (held,) = (one for one in made.blocked if one.what == "the promotion")
+    assert held.needs_user
+    assert held.because == (
+        "acid-source is hibernated with WAL up to 0/3E9, which acid-demo-0 has not received. To fix: "
+        "pgherd wake acid-source -n far, wait until acid-demo streams from its primary, and hibernate it again; "
+        "pgherd promote acid-demo --force accepts the loss"
+    )
