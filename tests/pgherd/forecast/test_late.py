@@ -7,6 +7,7 @@ waits instead of doing something else.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
@@ -17,6 +18,7 @@ from hypothesis import strategies as st
 
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
+from pgherd.forecast.pods import controllers_observe, statefulset_scales
 from pgherd.forecast.simulation import TRANSITIONS
 from pgherd.forecast.world import PASS, World
 from pgherd.plan.planner import plan_cluster
@@ -59,6 +61,7 @@ def late(world: World, between: list[list[Callable[[World], None]]]) -> list[Ste
 @settings(deadline=None, max_examples=GENERATED)
 @given(st.lists(st.sampled_from(IN_ONE_ORDER), min_size=2, max_size=4), st.integers(1, 4), BETWEEN)
 @example(["additionalServices", "dockerImage"], 3, [[]])
+@example(["additionalServices", "dockerImage"], 3, [[statefulset_scales], [controllers_observe]])
 def test_client_impact_does_not_depend_on_observation_delays(
     names: list[str], members: int, between: list[list[Callable[[World], None]]]
 ) -> None:
@@ -73,6 +76,7 @@ def test_client_impact_does_not_depend_on_observation_delays(
     present = {instance.name for instance in start.observed.instances}
     added = {f"acid-demo-{number}" for number in range(members)} - present
     forecast, taken = noticed([item.step for item in ahead.steps]), noticed(late(start, between))
-    # A member that is added after the check of a new image starts with that image.
-    needless = {f"recreate Pod/{name}" for name in added} - set(taken)
-    assert taken == [step for step in forecast if step not in needless]
+    # An added member has the new image if it starts after its check, and is replaced first if it has not started yet.
+    of_added = {f"recreate Pod/{name}" for name in added}
+    assert [step for step in taken if step not in of_added] == [step for step in forecast if step not in of_added]
+    assert Counter(taken) <= Counter(forecast)
