@@ -51,7 +51,7 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
     """Remove ``spec.standby`` and wait until the cluster accepts writes."""
     async with invocation.session() as session:
         seen = await find(session, name)
-        warning = " Its source is not checked, so both clusters may accept writes." if force else ""
+        warning = " Its source is not checked, so both clusters may accept writes, or rows be lost." if force else ""
         members = await read_members(session, name)
         if harm := await _harm_of_older_server(session, name, members):
             if not force:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Mapping
 from dataclasses import replace
+from typing import Any
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
@@ -15,6 +16,7 @@ from pgherd.desired.names import secret_name
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.draining_nodes import lost
 from pgherd.facts.key import Key
+from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.patroni_state import LeaderPosition
@@ -22,7 +24,7 @@ from pgherd.facts.services import Service
 from pgherd.facts.source import SourceCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
-from pgherd.kube.resources import PODS, POSTGRESQLS, SECRETS, SERVICES, STATEFUL_SETS
+from pgherd.kube.resources import CLAIMS, PODS, POSTGRESQLS, SECRETS, SERVICES, STATEFUL_SETS, Resource
 from pgherd.observe.instances import instances
 from pgherd.observe.patroni_state import RESOURCES as STATE_RESOURCES
 from pgherd.observe.patroni_state import read_patroni_state
@@ -65,15 +67,23 @@ def _managed(caches: Caches, key: Key) -> SourceCluster:
     is_hibernated = resource.is_hibernated
     # The last pod of a hibernation publishes its position only as it ends.
     running = (one.name for one in members if one.running and not one.lost and (is_hibernated or not one.terminating))
-    position = _position(caches, key) if is_hibernated else None
+    position = _position(caches, key) if is_hibernated or _is_waking(caches, key) else None
     return SourceCluster(key=key, uid=resource.metadata.uid, running_member=next(running, ""), hibernated_at=position)
 
 
+def _is_waking(caches: Caches, key: Key) -> bool:
+    """True from the end of a hibernation until the cluster has a leader. It may be silent for all that time."""
+    return MemberVolumes(key.name, _cached(caches, CLAIMS, key)).first_to_start().is_newest
+
+
 def _position(caches: Caches, key: Key) -> LeaderPosition | None:
-    kinds = (kind for kind in (STATEFUL_SETS, *STATE_RESOURCES) if kind in caches.child_resources)
-    children = {kind.kind: {view.metadata.name: view for view in caches.children(kind, key)} for kind in kinds}
+    children = {kind.kind: _cached(caches, kind, key) for kind in (STATEFUL_SETS, *STATE_RESOURCES)}
     state = read_patroni_state(key.name, children)
     return None if isinstance(state, Unknown) else state.position
+
+
+def _cached(caches: Caches, kind: Resource[Any], key: Key) -> dict[str, Any]:
+    return {view.metadata.name: view for view in caches.children(kind, key)} if kind in caches.child_resources else {}
 
 
 def _followed(patroni: PatroniCluster | Unknown) -> str:

@@ -190,6 +190,9 @@ def stop_the_source_first(reader: Reader) -> None:
     reader.run("pgherd hibernate")
     reader.compare_status("Its commits end at")
     reader.replacements["0/5000028"] = reader.cluster().condition("Ready")["message"].rpartition(" ")[2]
+    # The command refuses if the age of the data changes between its question and the answer.
+    reader.turn_to("acid-b")
+    reader.wait_for_status("acid-b-0 does not")
     reader.run("pgherd promote acid-b")
     assert reader.sql(f"{COUNT} WHERE NOT pg_is_in_recovery()", "acid-b") == 2
 

@@ -13,7 +13,12 @@ from pgherd.cli.invocation import run
 def promote(
     context: typer.Context,
     name: Name,
-    force: Annotated[bool, typer.Option("--force", help="Promote even if the source may still accept writes.")] = False,
+    force: Annotated[
+        bool,
+        typer.Option(
+            "--force", help="Promote even if the source may still accept writes, or has commits that are then lost."
+        ),
+    ] = False,
     yes: Yes = False,
 ) -> None:
     """Promote a standby cluster once its source no longer accepts writes."""

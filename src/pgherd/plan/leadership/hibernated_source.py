@@ -2,6 +2,8 @@
 
 Such a source is silent, but not lost: its commits are on its volumes, and waking it delivers them. The operator knows
 this only of a source that it manages, and that keeps Patroni's state in Kubernetes.
+
+Invariant: the hold lasts until the woken source has a leader. Until its pod runs, that source is still silent.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ def lacks_hibernated_wal(observed: Observed) -> str:
         return ""
     own, (namespace, name) = observed.key.name, source.key
     return (
-        f"{name} is hibernated with WAL up to {source.hibernated_at}, which {leader.name} has not received. To fix: "
+        f"{name} was hibernated with WAL up to {source.hibernated_at}, which {leader.name} has not received. To fix: "
         f"pgherd wake {name} -n {namespace}, wait until {own} streams from its primary, and hibernate it again; "
         f"pgherd promote {own} --force accepts the loss"
     )

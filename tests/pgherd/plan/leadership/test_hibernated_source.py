@@ -39,7 +39,7 @@ def test_a_standby_that_lacks_wal_waits_for_the_user(is_end):
     (held,) = (one for one in made.blocked if one.what == "the promotion")
     assert held.needs_user
     assert held.because == (
-        "acid-source is hibernated with WAL up to 0/3E9, which acid-demo-0 has not received. To fix: "
+        "acid-source was hibernated with WAL up to 0/3E9, which acid-demo-0 has not received. To fix: "
         "pgherd wake acid-source -n far, wait until acid-demo streams from its primary, and hibernate it again; "
         "pgherd promote acid-demo --force accepts the loss"
     )

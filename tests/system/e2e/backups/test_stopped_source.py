@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from pgjobs.keys import SOURCE_IS_GONE
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
 from tests.system.e2e.commands import command
@@ -32,8 +33,8 @@ def hibernate(machine: Platform, source: Cluster) -> str:
     return source.condition("Ready")["message"].rpartition(" ")[2]
 
 
-def has_replayed(standby: Cluster, position: str) -> bool:
-    return standby.ask(f"SELECT pg_last_wal_replay_lsn() >= '{position}'")
+def has_reached(standby: Cluster, position: str) -> bool:
+    return standby.ask(f"SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) >= '{position}'")
 
 
 def missing_rows(cluster: Cluster, writer: Writer) -> set[int]:
@@ -47,7 +48,7 @@ def test_a_hibernation_waits_for_the_standby(machine: Platform) -> None:
     with Writer(source) as writer:
         writer.progress()
         end = hibernate(machine, source)
-    eventually(lambda: has_replayed(standby, end), "the standby passes the manual's check")
+    eventually(lambda: has_reached(standby, end), "the standby passes the manual's check")
     command(machine, "promote", standby.name)
 
     assert missing_rows(standby, writer) == set()
@@ -62,13 +63,15 @@ def test_a_standby_that_was_away_is_promoted_only_after_its_source_has_woken(mac
         end = hibernate(machine, source)
     command(machine, "wake", standby.name)
     eventually(lambda: standby.condition("Ready").get("status") == "True", "the standby has a leader")
-    assert not eventually(lambda: [has_replayed(standby, end)], "the standby answers")[0]
+    assert not eventually(lambda: [has_reached(standby, end)], "the standby answers")[0]
 
-    standby.change(standby=None)
+    confirmed = {SOURCE_IS_GONE: "as by pgherd promote"}
+    machine.api.merge(standby.path, {"metadata": {"annotations": confirmed}, "spec": {"standby": None}})
     cure = f"has not received. To fix: pgherd wake {source.name} -n "
     eventually(lambda: cure in standby.condition("Progressing").get("message", ""), "the promotion is held back")
     command(machine, "wake", source.name)
-    eventually(lambda: has_replayed(standby, end), "the standby gets the rest")
+    eventually(lambda: "accepts writes" in standby.condition("Progressing").get("message", ""), "it is still held back")
+    eventually(lambda: has_reached(standby, end), "the standby gets the rest")
     hibernate(machine, source)
     command(machine, "promote", standby.name)
 
