@@ -278,10 +278,11 @@ async def test_a_young_program_is_asked_to_end_when_it_listens(script: str) -> N
     async with local_machine() as machine:
         machine.make_pod("p", script, spec={"terminationGracePeriodSeconds": 600})
         await machine.logged("p", "begun")
-        log = machine.root("p", "c").parent / ".logs/c.0.log"
-        machine.api.delete("pods", "default", "p")
-        await machine.until("it was asked", lambda: "asked" in log.read_text())
-        await machine.until("it is gone", lambda: not machine.api.list("pods"))
+        # The file is deleted with the pod.
+        with (machine.root("p", "c").parent / ".logs/c.0.log").open() as log:
+            machine.api.delete("pods", "default", "p")
+            await machine.until("it is gone", lambda: not machine.api.list("pods"))
+            assert "asked" in log.read()
 
 
 async def test_a_program_that_waits_for_signals_is_asked_to_end(monkeypatch: pytest.MonkeyPatch) -> None:
