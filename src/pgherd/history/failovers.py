@@ -3,6 +3,9 @@
 Patroni appends a row to its history for each new timeline. The row has the
 previous timeline, its last position and a reason. Newer versions add the time and the new leader. Changes that a
 recorded step caused are not recorded again.
+
+Invariant: every timeline after that of the first primary is either explained by a step or recorded. Earlier timelines
+belong to the data that the cluster was created from.
 """
 
 from __future__ import annotations
@@ -20,8 +23,8 @@ from pgherd.facts.patroni_state import PatroniState
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin
 
 NO_CHANGE = "[]"
-_LEADS_EXISTING_DATA = ("Switchover", "GrantLead")
-"""The steps that start a timeline in a cluster which is created on running members or on restored volumes."""
+_RESTART = "RestartMember"
+"""The step that pauses writes, but keeps the leader and its timeline."""
 _NEW_ROLE = "ChangeClusterRole"
 """The step that promotes or demotes a cluster. A standby cluster follows the timelines of its source."""
 TOLERANCE = timedelta(seconds=60)
@@ -83,8 +86,11 @@ def note_leadership(ledger: Ledger, seen: Leadership, now: datetime) -> Ledger:
     """Record the failovers, and what is needed to describe the next one."""
     if not seen.timelines:
         return ledger
+    if not ledger.timeline:
+        return msgspec.structs.replace(ledger, timeline=seen.timeline, leader=seen.primary)
     changes = read_changes(seen.timelines)
-    ledger = note_failovers(ledger, changes, now)
+    if seen.timeline != ledger.timeline:
+        ledger = note_failovers(ledger, changes, now)
     # A primary on a higher timeline has just been promoted. Its row in Patroni's history follows.
     is_new_data = not changes and seen.timeline < ledger.timeline
     if seen.primary and (is_new_data or seen.timeline == ledger.timeline or not ledger.leader):
@@ -119,10 +125,7 @@ def _read(timeline: int, _position: int, _reason: str, at: str = "", leader: str
 
 
 def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime) -> Ledger:
-    """Record each new timeline that no step explains, as a new entry or as a cause of the open entry.
-
-    The first observation of a cluster only stores its timeline.
-    """
+    """Record each new timeline that no step explains, as a new entry or as a cause of the open entry."""
     newest = max((change.timeline for change in changes), default=1)
     leaders = {change.timeline: change.leader for change in changes}
     if changes and newest < ledger.timeline:
@@ -130,22 +133,21 @@ def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datet
         return msgspec.structs.replace(ledger, timeline=newest, leader=leaders[newest])
     if newest <= ledger.timeline:
         return ledger
-    if ledger.timeline:
-        previous = ledger.leader
-        explained = dict(_explained(ledger, changes, now))
-        for change in changes:
-            if change.timeline <= ledger.timeline:
-                continue
-            # Patroni dates a timeline only if one of this cluster's members has led on it.
-            is_inherited = change.at is None and any(
-                later.at and (_is_of_creation(ledger, later.at) or explained.get(later.timeline) == _NEW_ROLE)
-                for later in changes
-                if later.timeline > change.timeline
-            )
-            if change.timeline not in explained and not is_inherited and not _is_of_creation(ledger, change.at or now):
-                ledger = _add(ledger, change, previous or leaders.get(change.timeline - 1, ""), now)
-            previous = change.leader
-            ledger = msgspec.structs.replace(ledger, requested=None)
+    previous = ledger.leader
+    explained = dict(_explained(ledger, changes, now))
+    for change in changes:
+        if change.timeline <= ledger.timeline:
+            continue
+        # Patroni dates a timeline only if one of this cluster's members has led on it.
+        is_inherited = change.at is None and any(
+            later.at and explained.get(later.timeline) == _NEW_ROLE
+            for later in changes
+            if later.timeline > change.timeline
+        )
+        if change.timeline not in explained and not is_inherited:
+            ledger = _add(ledger, change, previous or leaders.get(change.timeline - 1, ""), now)
+        previous = change.leader
+        ledger = msgspec.structs.replace(ledger, requested=None)
     return msgspec.structs.replace(ledger, timeline=newest, leader=leaders.get(newest, ""))
 
 
@@ -157,7 +159,7 @@ def _explained(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime)
     dated = {change.timeline: change.at or now for change in changes if change.at or change.timeline > ledger.timeline}
     for entry in ledger.entries:
         for step in entry.steps:
-            starts_timeline = step.kind in _LEADS_EXISTING_DATA if entry.created else step.moves_leader
+            starts_timeline = step.moves_leader and step.kind != _RESTART
             if not starts_timeline and step.kind != _NEW_ROLE:
                 continue
             end = entry.ended or now if step.seconds is None else step.began + timedelta(seconds=step.seconds)
@@ -165,12 +167,6 @@ def _explained(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime)
             nearest = min(away, key=lambda timeline: away[timeline], default=0)
             if nearest and away[nearest] <= TOLERANCE:
                 yield nearest, step.kind
-
-
-def _is_of_creation(ledger: Ledger, at: datetime) -> bool:
-    """True if ``at`` is during the creation of the cluster. A clone starts a timeline before it gets its roles."""
-    begun = (max((step.began for step in one.steps), default=one.began) for one in ledger.entries if one.created)
-    return any(at <= last for last in begun)
 
 
 def _add(ledger: Ledger, change: TimelineChange, previous: str, now: datetime) -> Ledger:

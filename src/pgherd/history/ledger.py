@@ -179,8 +179,8 @@ class Ledger(msgspec.Struct, frozen=True, omit_defaults=True):
     """The most recent ``entries``, oldest first. The last one may be open. ``number`` is the next entry's number.
 
     ``spec``, ``generation`` and ``settings`` are the manifest and operator configuration last reconciled, with secrets
-    redacted. ``timeline`` is the latest known timeline, and ``leader`` its primary. ``requested`` is when that primary
-    was last seen with a request to hand over.
+    redacted. ``timeline`` is the latest known timeline, and ``leader`` its primary; both are unset until a primary has
+    answered. ``requested`` is when that primary was last seen with a request to hand over.
     """
 
     number: int = 1

@@ -3,6 +3,7 @@ from __future__ import annotations
 import json
 from datetime import UTC, datetime, timedelta
 
+import pytest
 from msgspec import structs
 
 from pgherd.facts.patroni_state import PatroniState
@@ -35,7 +36,7 @@ def notes(ledger: Ledger) -> list[str]:
 
 
 def test_an_automatic_failover_is_reported_once() -> None:
-    ledger = note_failovers(Ledger(), read_changes(NO_CHANGE), NOW)
+    ledger = Ledger(timeline=1)
     changes = read_changes(patronis((1, NOW)))
     ledger = note_failovers(ledger, changes, NOW + timedelta(seconds=9))
     assert notes(ledger) == ["demo-1 took over (timeline 2)"]
@@ -53,7 +54,7 @@ def test_a_failover_is_never_reported_as_without_impact() -> None:
 
 
 def test_the_first_observation_reports_no_past_failovers() -> None:
-    ledger = note_failovers(Ledger(), read_changes(patronis((1, NOW), (2, NOW))), NOW)
+    ledger = note_leadership(Ledger(), Leadership(patronis((1, NOW), (2, NOW)), "demo-2", 3), NOW)
     assert (notes(ledger), ledger.timeline) == ([], 3)
 
 
@@ -98,25 +99,52 @@ def test_a_cluster_on_its_first_timeline_has_no_history_yet() -> None:
     assert timelines(PatroniState(identifier="")) == timelines(PatroniState()) == ""
 
 
-def test_the_first_timeline_of_a_clone_is_not_a_failover() -> None:
-    created = (Cause(Origin.CREATION),)
-    roles = RecordedStep("create role/app", "", "CreateRole", NOW + timedelta(seconds=30))
-    ledger = Ledger(number=2, entries=(Entry(number=1, began=NOW, causes=created, steps=(roles,)),), timeline=1)
-    changes = read_changes(patronis((6, NOW + timedelta(seconds=20)), (7, NOW + timedelta(seconds=31))))
-    assert notes(note_failovers(ledger, changes, NOW)) == ["demo-7 took over from demo-6 (timeline 8)"]
+def being_created(*steps: RecordedStep) -> Ledger:
+    return Ledger(number=2, entries=(Entry(number=1, began=NOW, causes=(Cause(Origin.CREATION),), steps=steps),))
 
 
-def test_the_switchover_of_an_adoption_is_not_a_failover() -> None:
-    switchover = RecordedStep("switch over", "", "Switchover", NOW)
-    entry = Entry(number=1, began=NOW, causes=(Cause(Origin.CREATION),), steps=(switchover,))
-    changes = read_changes(patronis((6, NOW + timedelta(seconds=1))))
-    assert not notes(note_failovers(Ledger(number=2, entries=(entry,), timeline=1), changes, NOW))
+def observed(ledger: Ledger, *observations: Leadership) -> Ledger:
+    for seen in observations:
+        ledger = note_leadership(ledger, seen, NOW + timedelta(seconds=5))
+    return ledger
 
 
-def test_the_timelines_of_a_clones_source_are_not_failovers() -> None:
-    ledger = Ledger(number=2, entries=(Entry(number=1, began=NOW, causes=(Cause(Origin.CREATION),)),), timeline=1)
-    changes = read_changes(json.dumps([[1, 4000, "no target"], *json.loads(patronis((2, NOW)))]))
-    assert not notes(note_failovers(ledger, changes, NOW + timedelta(seconds=5)))
+CLONED = json.dumps([[1, 4000, "no target"], *json.loads(patronis((2, NOW)))])
+
+
+@pytest.mark.parametrize(
+    "observations",
+    [
+        (Leadership(NO_CHANGE), Leadership(CLONED), Leadership(CLONED, "demo-2", 3)),
+        (Leadership(NO_CHANGE, "demo-2", 3), Leadership(CLONED), Leadership(CLONED, "demo-2", 3)),
+        (*[Leadership(patronis((1, NOW)), "demo-2", 3)] * 2, Leadership(CLONED, "demo-2", 3)),
+    ],
+    ids=["history first", "primary first", "history of the previous cluster"],
+)
+def test_the_timelines_up_to_the_first_primary_are_not_failovers(observations) -> None:
+    ledger = observed(being_created(), *observations)
+    assert (notes(ledger), ledger.timeline, ledger.leader) == ([], 3, "demo-2")
+
+
+def test_a_failover_is_reported_while_the_creation_goes_on() -> None:
+    """A replica or a pooler can take long to start. The operator's reaction to the failover then joins that entry."""
+    relabel = RecordedStep("remove the primary role label", "", "PatchObject", NOW + timedelta(seconds=1))
+    ledger = observed(being_created(relabel), Leadership(NO_CHANGE, "demo-0", 1), Leadership(patronis((1, NOW))))
+    assert notes(ledger) == ["demo-1 took over from demo-0 (timeline 2)"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "impact", "failovers"),
+    [
+        ("Switchover", Impact.SWITCHOVER, 0),
+        ("Delete", Impact.RESTART_PRIMARY, 0),
+        ("RestartMember", Impact.RESTART_PRIMARY, 1),
+    ],
+)
+def test_only_a_step_that_can_start_a_timeline_explains_one(kind, impact, failovers) -> None:
+    adoption = being_created(RecordedStep("", "", kind, NOW, impact=impact))
+    ledger = observed(adoption, Leadership(NO_CHANGE, "demo-0", 1), Leadership(patronis((1, NOW)), "demo-1", 2))
+    assert len(notes(ledger)) == failovers
 
 
 def test_the_timeline_that_a_standby_followed_before_its_promotion_is_not_a_failover() -> None:
