@@ -34,7 +34,7 @@ class End(NamedTuple):
     lsn: int
 
     def __str__(self) -> str:
-        return f"{self.lsn >> 32:X}/{self.lsn & 0xFFFFFFFF:X} on timeline {self.timeline}"
+        return f"{format_lsn(self.lsn)} on timeline {self.timeline}"
 
 
 ZERO = End(0, 0, 0, 0)
@@ -72,6 +72,10 @@ def position_of(identifier: str, timeline: int, lsn: str, history: str) -> Posit
     lines = re.findall(r"^\s*(\d+)\s+([0-9A-F]+/[0-9A-F]+)", history, re.MULTILINE)
     ancestors = tuple((int(parent), _parse_lsn(left_at)) for parent, left_at in lines)
     return Position(int(identifier), timeline, _parse_lsn(lsn), ancestors)
+
+
+def format_lsn(lsn: int) -> str:
+    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
 
 
 def _parse_lsn(text: str) -> int:

@@ -14,6 +14,7 @@ from typing import Any
 
 from pgherd.facts.store import IN_CONFIG_MAPS, IN_ENDPOINTS, Store
 from pgherd.facts.unknown import Unknown
+from pgjobs.writer import format_lsn
 
 NO_CONFIGURATION = Unknown("Patroni has not written its configuration yet")
 
@@ -78,7 +79,7 @@ class LeaderPosition:
     is_end: bool = False
 
     def __str__(self) -> str:
-        return f"{self.lsn >> 32:X}/{self.lsn & 0xFFFFFFFF:X}"
+        return format_lsn(self.lsn)
 
 
 @dataclass(frozen=True)
@@ -90,7 +91,7 @@ class PatroniState:
     ``timelines``: Patroni's history as JSON; empty on the first timeline.
     ``objects``: the objects that exist only to hold the state.
     ``is_complete``: false if one kind of object could not be read, so that there may be more.
-    ``position``: None with etcd, whose copies lack it.
+    ``position``: None if no leader has published one in the present store.
     """
 
     locks: tuple[Lock, ...] = ()

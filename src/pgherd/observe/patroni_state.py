@@ -85,8 +85,10 @@ def _position(cluster: str, children: Children) -> LeaderPosition | None:
     """Read only the store of the StatefulSet, because an earlier one has an earlier position."""
     statefulset = children.get("StatefulSet", {}).get(cluster)
     store = statefulset.store if isinstance(statefulset, StatefulSet) else None
-    view = _leader_object(cluster, store.objects, children) if store is not None and not store.is_etcd else None
-    annotations = view.metadata.annotations if view is not None else {}
+    view = _leader_object(cluster, store.objects, children) if store is not None else None
+    if store is None or view is None or not _state_object(store.objects, StateKey.LEADER, view).belongs_to(store):
+        return None
+    annotations = view.metadata.annotations
     text = annotations.get("optime", "")
     return LeaderPosition(int(text), annotations.get(WAL_END) == text) if text.isdecimal() and int(text) else None
 

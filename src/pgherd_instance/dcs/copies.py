@@ -17,7 +17,7 @@ from patroni.dcs import Cluster
 
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 from pgjobs.admission import stamp
-from pgjobs.keys import COPY_OF
+from pgjobs.keys import COPY_OF, LAST_LEADER, WAL_END
 
 TRIES = 3
 
@@ -70,6 +70,14 @@ def withdraw_lock(api: Api) -> None:
     present = api.metadata(path)
     if present and (present.get("annotations") or {}).get("leader") == api.member:
         api.patch(path, annotations={"leader": None}, resourceVersion=present["resourceVersion"])
+
+
+def mark_wal_end(api: Api, position: int) -> None:
+    """Add the position of this member's clean shutdown, unless another member has led since. Raises ApiError."""
+    path, annotations = f"configmaps/{api.scope}-leader", {"optime": str(position), WAL_END: str(position)}
+    present = api.metadata(path)
+    if present and (present.get("annotations") or {}).get(LAST_LEADER) == api.member:
+        api.patch(path, annotations=annotations, resourceVersion=present["resourceVersion"])
 
 
 def differs(present: Mapping[str, Any], **desired: Annotations) -> bool:

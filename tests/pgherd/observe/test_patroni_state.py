@@ -99,6 +99,7 @@ def test_a_requested_switchover(time: str, expected: SwitchoverRequest | None) -
         ({"optime": "90"}, {}, LeaderPosition(90)),
         ({"optime": "0", WAL_END: "0"}, {}, None),
         ({"optime": "90", WAL_END: "90"}, {"etcd_host": "etcd:2379"}, None),
+        ({"optime": "90", WAL_END: "90", COPY_OF: "/a"}, {"etcd_host": "etcd:2379"}, LeaderPosition(90, is_end=True)),
     ],
 )
 def test_only_the_position_of_the_last_shutdown_is_the_end_of_the_wal(annotations, options, position) -> None:

@@ -1,7 +1,7 @@
 """Keeps a standby cluster from being promoted while its hibernated source has WAL that it lacks.
 
 Such a source is silent, but not lost: its commits are on its volumes, and waking it delivers them. The operator knows
-this only of a source that it manages, and that keeps Patroni's state in Kubernetes.
+this only of a source that it manages.
 
 Invariant: the hold lasts until the woken source has a leader. Until its pod runs, that source is still silent.
 """

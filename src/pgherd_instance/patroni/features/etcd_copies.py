@@ -24,7 +24,7 @@ from pgherd_instance.dcs.copier import LAST_COPY, Copier
 from pgherd_instance.dcs.etcd_keys import keys_of
 from pgherd_instance.dcs.kubernetes_api import Api
 from pgherd_instance.system.patching import Original, add, wrap
-from pgjobs.keys import LAST_ETCD, LAST_LEADER, LOCK_VERSION
+from pgjobs.keys import LAST_ETCD, LAST_LEADER, LOCK_VERSION, WAL_END
 
 BOOTSTRAPPING = (
     PostgresqlState.INITDB,
@@ -99,11 +99,14 @@ class StateCopy:
         parts = [part for part in desired if compare or desired[part] != self._written.get(part)]
         copies.write(self._api, self._dcs, parts, self._desired)
         self._written = desired
+        if self._dcs.wal_end:
+            copies.mark_wal_end(self._api, self._dcs.wal_end)
 
     def _desired(self) -> copies.Copies:
         cluster = copies.read(self._dcs)
         if cluster.leader and cluster.leader.name == self._api.member:
-            return {"leader": self._held_lock(cluster.leader), **copies.of_state(cluster)}
+            position = {"optime": str(cluster.status.last_lsn), WAL_END: None}
+            return {"leader": {**self._held_lock(cluster.leader), **position}, **copies.of_state(cluster)}
         self._lock = {}
         return copies.of_state(cluster) if cluster.is_unlocked() else {}
 

@@ -13,7 +13,7 @@ and would make the member with the previous data look like a lagging replica for
 leader that notices the rollback late publishes it again.
 
 Patroni publishes its WAL position in each cycle, and once more after a clean shutdown. Only that last one includes all
-commits, so in Kubernetes it also goes into an annotation of its own.
+commits, so it also goes into an annotation of its own.
 """
 
 from __future__ import annotations
@@ -39,6 +39,7 @@ class Shutdown(NamedTuple):
 
 def install() -> None:
     add("patroni.dcs.AbstractDCS.own_shutdown", None)
+    add("patroni.dcs.AbstractDCS.wal_end", None)  # for the copies of etcd
     for dcs in ("patroni.dcs.AbstractDCS", "patroni.dcs.kubernetes.Kubernetes"):
         wrap(f"{dcs}.delete_leader", _release_if_lossless)
         wrap(f"{dcs}.write_leader_optime", _write_position)
@@ -55,6 +56,8 @@ def _release_if_lossless(release: Original, dcs: Any, leader: Any, last_lsn: int
     if shutdown and shutdown.is_rollback:
         clear_position(writes_of(dcs, shutdown.ha.patroni.config))
         return release(dcs, leader)
+    if shutdown:
+        dcs.wal_end = last_lsn
     if not shutdown or failover_is_lossless(shutdown.ha, last_lsn):
         return release(dcs, leader, last_lsn)
     logger.warning("no replica has received everything: keeping the leader key for a restart, until the ttl expires")

@@ -2,14 +2,29 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import pytest
 
 from pgjobs.keys import SOURCE_IS_GONE
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
+from tests.support.servers.etcd_server import etcd_server
 from tests.system.e2e.commands import command
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-stopped-source")]
+
+
+@pytest.fixture(params=["kubernetes", "etcd"])
+def store(request: pytest.FixtureRequest, machine: Platform) -> Iterator[str]:
+    """Let new clusters keep Patroni's state in each store."""
+    if request.param == "kubernetes":
+        yield request.param
+        return
+    with etcd_server(machine.own_address) as server:
+        machine.configure(etcd_host=server.host)
+        yield request.param
+        machine.configure(etcd_host="")
 
 
 def source_and_standby(machine: Platform, name: str) -> tuple[Cluster, Cluster]:
@@ -54,8 +69,8 @@ def test_a_hibernation_waits_for_the_standby(machine: Platform) -> None:
     assert missing_rows(standby, writer) == set()
 
 
-def test_a_standby_that_was_away_is_promoted_only_after_its_source_has_woken(machine: Platform) -> None:
-    source, standby = source_and_standby(machine, "acid-missed")
+def test_a_standby_that_was_away_is_promoted_only_after_its_source_has_woken(machine: Platform, store: str) -> None:
+    source, standby = source_and_standby(machine, f"acid-missed-{store}")
     command(machine, "hibernate", standby.name)
     eventually(lambda: not standby.pods(), "the standby stops")
     with Writer(source) as writer:
