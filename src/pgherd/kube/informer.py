@@ -9,7 +9,8 @@ stream ends, is cut, or refused        watch again from the last version seen, a
 error inside the stream                backoff, watch again; after three errors without progress, list
 nothing at all for ``idle`` seconds    the stream may be dead (most servers send bookmarks every minute): watch again
 a version that runs backwards          another history (etcd was restored): list
-no answer, then answers again          one small list tells whether the history is still ours
+no answer, then answers again          one small list tells whether the server's version went backwards
+no answer to that list either          the server was down, and may have been restored and passed our version: list
 a list older than what we have seen    from a lagging server: ask again; after three times assume a restored etcd, and
                                        replace the store's content with the list
 429, 5xx                               backoff, at least ``Retry-After``
@@ -246,14 +247,22 @@ class Informer(Generic[V]):
                     return
 
     async def _require_same_history(self) -> None:
-        """Raise Gone if the server's version went backwards during an outage. Costs one list of one item."""
+        """Raise Gone if the server's version went backwards, or if it was down. Costs one list of one item."""
+        try:
+            now = await self._server_version()
+        except Unreachable:
+            self._suspects_rewind = True
+            raise
+        self.alive()
+        if now < self._version or self._suspects_rewind:
+            self._suspects_rewind = True
+            self._failures = 0
+            raise Gone(f"watch {self.store.resource}: the server is at {now}, we were at {self._version}", code=410)
+
+    async def _server_version(self) -> int:
         async for page in self._kube.pages(self.store.resource, self.selection, limit=1):
-            self.alive()
-            now = int(page.metadata.resource_version or 0)
-            if now < self._version:
-                self._suspects_rewind = True
-                raise Gone(f"watch {self.store.resource}: the server is at {now}, we were at {self._version}", code=410)
-            return
+            return int(page.metadata.resource_version or 0)
+        return 0
 
     async def _watch(self, lasting: float) -> bool:
         """Read events until the stream ends. Return False on an idle timeout, which is normal without bookmarks."""

@@ -210,7 +210,25 @@ async def test_a_restored_server_that_overtakes_our_version_is_noticed(
         await until(lambda: follow.store.get(namespace, "kept").data == {"a": "newest"})  # type: ignore[union-attr]
 
 
-async def test_a_restarted_server_with_the_same_history_is_not_listed_again(
+async def test_a_restored_server_that_has_overtaken_our_version_before_we_return_is_noticed(
+    local: Server, local_kube: Kube, namespace: str
+) -> None:
+    """A watch from our version would succeed, and would skip the start of the new history."""
+    assert local.cluster is not None
+    kept = await local_kube.apply(CONFIG_MAPS, config_map("kept", namespace))
+    async with following(local_kube, namespace) as follow:
+        await write(local_kube, namespace, "lost")
+        await until(lambda: follow.names == {"kept", "lost"})
+        lists = local.faults.counts["list", RESOURCE]
+        local.faults.add("cut-before", resource=RESOURCE, verb="list", times=0)
+        await local.cluster.restart(revision=kept.metadata.version)
+        await write(local_kube, namespace, "skipped", "later")
+        await until(lambda: local.faults.counts["list", RESOURCE] > lists + 2)
+        local.faults.clear()
+        await until(lambda: follow.names == {"kept", "skipped", "later"})
+
+
+async def test_a_restarted_server_with_the_same_history_reports_no_change_twice(
     local: Server, local_kube: Kube, namespace: str
 ) -> None:
     assert local.cluster is not None
@@ -220,7 +238,6 @@ async def test_a_restarted_server_with_the_same_history_is_not_listed_again(
         await write(local_kube, namespace, "b")
         await until(lambda: follow.names == {"a", "b"})
         assert names(follow.changes) == ["a", "b"]
-        assert follow.informer.lists == 1
 
 
 async def test_a_server_that_is_unreachable_for_long_is_found_again(

@@ -107,7 +107,10 @@ def test_api_server_restored_from_a_backup(paper: LocalkubePlatform, bare: Clust
     forgotten = Cluster(paper.api, "acid-forgotten").create(numberOfInstances=0)
     eventually(lambda: forgotten.summary == "Running", "a cluster that the backup does not know")
 
+    log, unanswered = paper.home / "operator.log", "list postgresqls.acid.zalan.do: no answer"
+    earlier = log.read_text().count(unanswered)
     paper.localkube.stop()
+    eventually(lambda: log.read_text().count(unanswered) > earlier, "the outage is more than a broken connection")
     for file in paper.home.glob("objects.sqlite*"):
         file.unlink()
     shutil.copy(paper.home / "backup.sqlite", paper.home / "objects.sqlite")
