@@ -9,6 +9,7 @@ from typing import Any
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.api.types import DNS_SUBDOMAIN
 from pgherd.desired.context import Context
 from pgherd.desired.databases.previous_secrets import by_role
 from pgherd.desired.databases.secrets import role_secrets
@@ -30,6 +31,9 @@ from pgherd.observe.patroni_state import RESOURCES as STATE_RESOURCES
 from pgherd.observe.patroni_state import read_patroni_state
 from pgjobs.writer import record_in
 
+READ_OF_SOURCE: tuple[Resource[Any], ...] = (PODS, CLAIMS, STATEFUL_SETS, *STATE_RESOURCES)
+"""The kinds of the source's children that are read, besides its Service and Secrets."""
+
 
 def source_cluster(
     caches: Caches, manifest: Postgresql, config: OperatorConfiguration, patroni: PatroniCluster | Unknown
@@ -38,9 +42,8 @@ def source_cluster(
 
     Only the caches are searched, so this operator must also manage the source.
     """
-    section, context = manifest.spec.standby, Context(postgresql=manifest, config=config)
-    host = (section.standby_host or "") if section is not None else _followed(patroni)
-    service = _service(caches, host, context.namespace) if host else None
+    host, context = source_host(manifest, patroni), Context(postgresql=manifest, config=config)
+    service = source_service(caches, host, context.namespace) if host else None
     if service is None:
         return SourceCluster()
     metadata, address = service.metadata, "" if service.spec.cluster_ip == "None" else service.spec.cluster_ip
@@ -86,7 +89,13 @@ def _cached(caches: Caches, kind: Resource[Any], key: Key) -> dict[str, Any]:
     return {view.metadata.name: view for view in caches.children(kind, key)} if kind in caches.child_resources else {}
 
 
-def _followed(patroni: PatroniCluster | Unknown) -> str:
+def source_host(manifest: Postgresql, patroni: PatroniCluster | Unknown) -> str:
+    """The host that the cluster is to follow, or else the one that it followed; empty if there is none."""
+    section = manifest.spec.standby
+    return (section.standby_host or "") if section is not None else followed_host(patroni)
+
+
+def followed_host(patroni: PatroniCluster | Unknown) -> str:
     """The host that Patroni's configuration names, or else the previous source that is watched, or nothing."""
     if isinstance(patroni, Unknown) or isinstance(patroni.dynamic, Unknown):
         return ""
@@ -96,13 +105,27 @@ def _followed(patroni: PatroniCluster | Unknown) -> str:
     return record.rival.rpartition(":")[0] if record is not None else ""
 
 
-def _service(caches: Caches, host: str, namespace: str) -> Service | None:
+def source_service(caches: Caches, host: str, namespace: str) -> Service | None:
     """The Service that a pod in ``namespace`` reaches by this name or address; None for any other host."""
+    if is_address(host):
+        return next((service for service in caches.store(SERVICES) if service.spec.cluster_ip == host), None)
+    name = service_name(host, namespace)
+    return caches.get(SERVICES, *name) if name is not None else None
+
+
+def service_name(host: str, namespace: str) -> Key | None:
+    """The Service that a pod in ``namespace`` may mean by this host name; None for a name outside Kubernetes."""
+    name, *rest = host.split(".")
+    if len(rest) > 1 and rest[1] != "svc":
+        return None
+    namespace = rest[0] if rest else namespace
+    return Key(namespace, name) if DNS_SUBDOMAIN.fullmatch(namespace) else None
+
+
+def is_address(host: str) -> bool:
+    """True for an IP address, false for a name."""
     try:
         ipaddress.ip_address(host)
     except ValueError:
-        name, *rest = host.split(".")
-        if len(rest) > 1 and rest[1] != "svc":
-            return None
-        return caches.get(SERVICES, rest[0] if rest else namespace, name)
-    return next((service for service in caches.store(SERVICES) if service.spec.cluster_ip == host), None)
+        return False
+    return True

@@ -12,7 +12,7 @@ from pgherd.facts.source import SourceCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import SECRETS, SERVICES
-from pgherd.observe.source_cluster import source_cluster
+from pgherd.observe.source_cluster import service_name, source_cluster
 from tests.pgherd.desired.contexts import configuration, manifest
 from tests.pgherd.plan.worlds import KEY, decoded
 
@@ -39,6 +39,12 @@ def source(namespace: str, host: str) -> SourceCluster:
 def test_a_source_beside_it(host: str) -> None:
     found = source(KEY.namespace, host)
     assert (found.name, found.address, set(found.secrets)) == ("acid-source", "10.0.0.9", {"postgres"})
+
+
+@pytest.mark.parametrize("host", ["db.example.org", "db.", "db.theirs/secrets?"])
+def test_other_hosts_name_no_service(host: str) -> None:
+    """A forecast puts the namespace into the path of a request."""
+    assert service_name(host, KEY.namespace) is None
 
 
 @pytest.mark.parametrize("host", ["acid-source.theirs", "acid-source.theirs.svc", "10.0.0.9"])

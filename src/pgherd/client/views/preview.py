@@ -25,6 +25,7 @@ from pgherd.client.settings import ASSUMED, UnknownSettings, defaults, of_cluste
 from pgherd.client.views.late_removal import late_removal_notes
 from pgherd.client.views.outside import NamedOrPublished, Outside, SurroundingsOrPublished, TeamsOrPublished
 from pgherd.client.views.overview import find
+from pgherd.client.views.source_objects import fill_source
 from pgherd.client.views.untried import untried
 from pgherd.conditions.details import details_of
 from pgherd.desired.databases.secrets import role_secrets
@@ -143,6 +144,8 @@ async def preview_cluster(
         named = NamedOrPublished(outside, caches, has_secrets=SECRETS.kind not in unread)
         observer = Observer(caches, http, around, named, session.kube.learned, unread, teams)
         observed = await observer.observe(key, resource, config)
+        if await fill_source(outside, caches, observed):
+            observed = await observer.observe(key, resource, config)
         if not scenario.now and _waits_for_others(resource):
             observed = replace(observed, rollout_wait_reason=await _others_first(session, resource, config, now))
         if (operation := scenario.operation) is not None:

@@ -10,7 +10,7 @@ from pgjobs.keys import SOURCE_IS_GONE
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.servers.etcd_server import etcd_server
-from tests.system.e2e.commands import command
+from tests.system.e2e.commands import command, done
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-stopped-source")]
 
@@ -37,6 +37,7 @@ def source_and_standby(machine: Platform, name: str) -> tuple[Cluster, Cluster]:
     standby.create(numberOfInstances=1, standby={"standby_host": name}, postgresql=slow)
     standby.wait_settled(members=1)
     eventually(lambda: standby.condition("Replicating").get("status") == "True", "the standby streams")
+    assert "nothing to do" in done(machine, "plan", standby.name)
     return source, standby
 
 
@@ -84,6 +85,7 @@ def test_a_standby_that_was_away_is_promoted_only_after_its_source_has_woken(mac
     machine.api.merge(standby.path, {"metadata": {"annotations": confirmed}, "spec": {"standby": None}})
     cure = f"has not received. To fix: pgherd wake {source.name} -n "
     eventually(lambda: cure in standby.condition("Progressing").get("message", ""), "the promotion is held back")
+    assert cure in " ".join(done(machine, "plan", standby.name).split())
     command(machine, "wake", source.name)
     eventually(lambda: "accepts writes" in standby.condition("Progressing").get("message", ""), "it is still held back")
     eventually(lambda: has_reached(standby, end), "the standby gets the rest")
