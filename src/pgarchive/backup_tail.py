@@ -12,7 +12,7 @@ from pathlib import Path
 from pgarchive import tails
 from pgarchive.contents import Tail
 from pgarchive.errors import Refused
-from pgarchive.names import Segment
+from pgarchive.names import Segment, Timeline
 from pgarchive.sentinel import Backup
 from pgarchive.store import CHUNK
 from pgarchive.wal import WalArchive
@@ -46,4 +46,5 @@ def is_stored(archive: WalArchive, backup: Backup, segment: Segment) -> bool:
     pieces = tails.joined(archive.tails_from(str(segment))).get(str(segment))
     if not pieces or not Tail(pieces[-1].end, pieces[-1].covers).completes(backup, segment):
         return False
-    return archive.has(str(segment.plus(-1)))
+    timeline = archive.timeline(segment.timeline) or Timeline(segment.timeline)
+    return archive.has(str(timeline.segment(segment.number - 1, segment.size)))

@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from pgarchive.contents import Contents
-from pgarchive.names import BackupName, Segment
+from pgarchive.names import BackupName, Segment, Timeline
 from pgarchive.segment_index import SegmentIndex
 from pgarchive.sentinel import Backup
 
@@ -172,8 +172,8 @@ def _unneeded(contents: Contents, kept: Sequence[Backup], pinned: Sequence[Backu
     size = contents.segment_size
     starts: dict[int, int] = {}
     for backup in kept:
-        number = backup.start_lsn // size
-        starts[backup.timeline] = min(number, starts.get(backup.timeline, number))
+        first = _first_needed(contents, backup)
+        starts[first.timeline] = min(first.number, starts.get(first.timeline, first.number))
     for segment in contents.index:
         if any(timeline <= segment.timeline and number <= segment.number for timeline, number in starts.items()):
             continue
@@ -183,6 +183,14 @@ def _unneeded(contents: Contents, kept: Sequence[Backup], pinned: Sequence[Backu
             for backup in pinned
         ):
             yield segment
+
+
+def _first_needed(contents: Contents, backup: Backup) -> Segment:
+    """Return the segment in which the backup starts, or the one before, because a tail counts only after a segment."""
+    first = Segment.at(backup.start_lsn, backup.timeline, contents.segment_size)
+    if first in contents.segments or str(first) not in contents.tails:
+        return first
+    return contents.timelines.get(first.timeline, Timeline(first.timeline)).segment(first.number - 1, first.size)
 
 
 def garbage(directories: Mapping[str, datetime], backups: Collection[str]) -> Sequence[str]:

@@ -114,6 +114,19 @@ def test_a_standby_sends_wal_that_the_primary_does_not_send(standby: Path, varia
     assert WAITING[1] in names(variables)
 
 
+def test_a_standby_sends_a_segment_whose_stream_broke_after_a_wal_switch(
+    standby: Path, variables: dict[str, str]
+) -> None:
+    """PostgreSQL leaves it without a status. In a standby cluster, no primary fills that gap in the archive."""
+    _, acknowledged, forgotten, current = WAITING
+    for name in WAITING:
+        ready(standby, name).unlink()
+    ready(standby, acknowledged).with_suffix(".done").touch()
+    shutil.copy(standby / "pg_wal" / acknowledged, standby / "pg_wal" / f"{current[:-1]}7")
+    Service.of(standby, variables).check()
+    assert WalDirectory(standby, "").waiting() == [forgotten]
+
+
 def test_a_demoted_primary_sends_its_wal_before_it_is_rewound(standby: Path, variables: dict[str, str]) -> None:
     """Patroni asks for it while PostgreSQL is stopped. The new primary never sends this file."""
     (standby / "postmaster.pid").write_text(f"{2**22 + 1}\n")

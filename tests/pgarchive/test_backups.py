@@ -26,6 +26,8 @@ from pgarchive.draft import Draft
 from pgarchive.full import Options
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment
 from pgarchive.progress import listening
+from pgarchive.removal import remove
+from pgarchive.retention import keep
 from pgarchive.sentinel import Backup
 from pgarchive.server import ServerError
 from pgarchive.target_search import find
@@ -367,6 +369,38 @@ def test_the_backup_of_a_standby_cluster_does_not_wait_for_a_quiet_source(starts
         contents = read_contents(archive)
         assert contents.tails
         assert problems(archive, contents, made, 1) == []
+        choice, limit = find(archive, contents, Target(time=made.finished))
+        restore.restore(archive, choice.chain, copy.data, restore.Options(sync=False))
+        with fetching({"WALG_FILE_PREFIX": str(original.root)}, copy.data) as command:
+            recovery.write(copy.data, recovery.settings(choice, limit, command))
+            with copy.running() as connection:
+                copy.recovered()
+                assert connection.execute("TABLE event").fetchall() == [(42,)]
+
+
+@pytest.mark.long
+def test_the_backup_of_a_standby_cluster_does_not_wait_after_a_failover_of_its_quiet_source() -> None:
+    """The segment before the backup's tail belongs to the previous timeline, and was dropped like the history file."""
+    with source(17) as original, place(17) as standby, place(17) as copy:
+        primary, archive = original.database, original.archive
+        with primary.running(wal_keep_size="128MB"):
+            copied = standby.program("pg_basebackup", "-D", standby.data, "-d", primary.conninfo, "-R", "-c", "fast")
+            assert copied.returncode == 0, copied.stderr
+        (primary.data / "standby.signal").touch()
+        with primary.running(wal_keep_size="128MB") as writer:
+            writer.execute("SELECT pg_promote()")
+            writer.execute("CREATE TABLE event AS SELECT 42 AS n")
+            writer.execute("CHECKPOINT")
+            with standby.running(wal_keep_size="128MB"):
+                standby.replayed(writer)
+            with standby.running(**{**original.archiving, "archive_mode": "always"}, wal_keep_size="128MB") as reader:
+                eventually(lambda: reader.execute("SELECT pid FROM pg_stat_wal_receiver").fetchone(), "it streams")
+                policy = replace(FULL, primary=standby.conninfo, wait=PATIENCE)
+                made = backup.back_up(archive, standby.data, standby.conninfo, policy)
+
+        remove(archive, read_contents(archive), keep(read_contents(archive), [made]))
+        contents = read_contents(archive)
+        assert {segment.timeline for segment in contents.segments} == {1}
         choice, limit = find(archive, contents, Target(time=made.finished))
         restore.restore(archive, choice.chain, copy.data, restore.Options(sync=False))
         with fetching({"WALG_FILE_PREFIX": str(original.root)}, copy.data) as command:

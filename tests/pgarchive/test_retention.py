@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 from pgarchive.archive import Archive
 from pgarchive.choose import Choice, Target, choose
 from pgarchive.codec import codec_of
-from pgarchive.contents import Contents
-from pgarchive.names import Segment
+from pgarchive.contents import Contents, Tail
+from pgarchive.names import SEGMENT_SIZE, Segment
 from pgarchive.removal import remove
-from pgarchive.retention import Deletion, Policy, expire, garbage, keep, restorable
+from pgarchive.retention import Deletion, Policy, expire, garbage, keep, remaining, restorable
 from pgarchive.sentinel import Backup
 from pgarchive.store import Store
 from tests.pgarchive.timelines import contents, full_backup, increment_on, time_of, with_history
@@ -161,3 +161,12 @@ def test_frozen_backups_still_expire() -> None:
     old = [backup.name for backup in sound.backups[:-1]]
     frozen = replace(sound, flaws=dict.fromkeys(old, "403 InvalidObjectState"), frozen=frozenset(old))
     assert set(expire(frozen, Policy(2, timedelta()), time_of(30)).backups) == set(old[:2])
+
+
+def test_a_backup_that_lies_in_a_tail_keeps_the_segment_before_it() -> None:
+    """A standby cluster takes such a backup while its source is quiet, here on a timeline that has just begun."""
+    newest = full_backup(5, timeline=2)
+    archive = contents([full_backup(2), newest], range(5), t2="1\t0/5000010")
+    archive = replace(archive, tails={str(Segment(2, 5)): Tail(SEGMENT_SIZE // 2, newest.finished)})
+    left = remaining(archive, keep(archive, [newest]))
+    assert (list(left.segments), restorable(left)) == ([Segment(1, 4)], [newest])

@@ -133,7 +133,7 @@ class Service:
             self._volume.give_up(name, error)
 
     def check(self) -> None:
-        """Remove unused prefetched files and probe the archive and its owner.
+        """Remove unused prefetched files, make forgotten segments ready, and probe the archive and its owner.
 
         An idle server may write no WAL for half an hour, so an outage would otherwise go unnoticed.
         """
@@ -142,6 +142,9 @@ class Service:
             self._loader.clear()
         if not (self._data / "postmaster.pid").exists():
             return
+        with contextlib.suppress(OSError, ValueError):  # the data is being replaced
+            for name in self._directory.forgotten():
+                self._directory.make_ready(name)
         is_idle_primary = not self._directory.is_standby() and not self._directory.waiting()
         report = reporting(self._data) if is_idle_primary else contextlib.nullcontext()
         with contextlib.suppress(ArchiveError, OSError), report:

@@ -8,9 +8,9 @@ Invariant: a standby's file is acknowledged once it is in the archive, whichever
 a file itself if it is still missing after a minute: the primary is down or cannot reach the store. After a promotion it
 uploads immediately.
 
-There are two exceptions: WAL is dropped while the archive has no backup, and segments that ``pg_basebackup`` or
-``pg_rewind`` copied never become ready. In a standby cluster, no primary archives them either. ``recall_wal`` makes up
-for both when a backup needs these segments.
+There are two exceptions: WAL is dropped while the archive has no backup, and ``pg_basebackup`` acknowledges the
+segments that it copies. In a standby cluster, no primary archives them either. ``recall_wal`` makes up for both when a
+backup needs these segments.
 
 The price is one more request per file and standby, and a failed archive also fills the standbys' volumes. A nearly full
 standby discards its WAL, and requests a base backup if it is promoted.
@@ -22,7 +22,7 @@ import time
 
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import Postponed
-from pgarchive.names import Segment
+from pgarchive.names import Segment, history_file
 from pgarchive.wal import WalArchive
 
 FOR_PRIMARY = 60.0
@@ -67,11 +67,16 @@ def recall_wal(archive: WalArchive, directory: WalDirectory, first: Segment, rec
     """Mark the complete segments from ``first`` on as ready, unless the archive has them. Raises Unavailable.
 
     A standby's backup starts at its last restartpoint, so PostgreSQL still has them. Its files are written up to the
-    position ``received``.
+    position ``received``. If the timeline of ``first`` begins later, its ancestors have the earlier segments, and its
+    history file is needed too.
     """
+    timeline = directory.timeline(first.timeline)
+    needed = [history_file(timeline.number)] if timeline.start >= first.end else []
     for name in directory.segments():
         segment = Segment.parse(name, first.size)
-        is_needed = segment.timeline == first.timeline and segment.number >= first.number
-        is_complete = segment.end <= received or directory.is_acknowledged(name)
-        if is_needed and is_complete and not directory.waits_since(name) and not archive.has(name):
+        is_replayed = segment.number >= first.number and segment == timeline.segment(segment.number, first.size)
+        if is_replayed and (segment.end <= received or directory.is_acknowledged(name)):
+            needed.append(name)
+    for name in needed:
+        if not directory.waits_since(name) and not archive.has(name):
             directory.make_ready(name)

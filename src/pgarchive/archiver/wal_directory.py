@@ -62,6 +62,21 @@ class WalDirectory:
                 found = segment
         return found
 
+    def forgotten(self) -> list[str]:
+        """Return the complete segments of a standby that PostgreSQL has not made ready.
+
+        If the stream breaks after a WAL switch, the standby never asks for the zeros that end the segment. The file
+        then becomes ready only when a restartpoint wants to remove it, like those that ``pg_rewind`` has copied.
+        """
+        current = self.current() if self.is_standby() else None
+        if current is None:
+            return []
+        timeline = self.timeline(current.timeline)
+        earlier = (Segment.parse(name, current.size) for name in self.segments() if name[8:] < str(current)[8:])
+        replayed = (one for one in earlier if one == timeline.segment(one.number, one.size))
+        unmarked = (one for one in replayed if not (self.waits_since(str(one)) or self.is_acknowledged(str(one))))
+        return [str(one) for one in unmarked if self.has_begun(one)]
+
     def first_unarchived(self, size: int) -> Segment | None:
         """Return the segment before which PostgreSQL regards all as archived, or None if that is unknown."""
         # In this order, a segment that is completed in between is not missed.

@@ -51,7 +51,7 @@ def unarchived_wal(data: Path, *, is_standby_leader: bool) -> UnarchivedWal | No
         current = newest.segment((parse_lsn(str(position)) - 1) // size, size)
     else:
         current = Segment.parse(str(position), size)
-    waiting = tuple(Segment.parse(file, current.size) for file in wal.waiting() if is_segment(file))
+    waiting = tuple(Segment.parse(file, size) for file in (*wal.forgotten(), *wal.waiting()) if is_segment(file))
     return UnarchivedWal(wal.timeline(current.timeline), current, waiting)
 
 
