@@ -413,8 +413,9 @@ WAL_END = _annotation(
     "pgherd.io/wal-end",
     "Patroni's leader object",
     _POD,
-    "The WAL position of the last clean shutdown of a primary, in bytes.",
+    "The WAL position at which the last primary has shut down cleanly, in bytes. Until then, it is `unknown`.",
 )
+UNKNOWN_WAL_END = "unknown"
 RECORDED_STORE = _annotation(
     "pgherd.io/store", "master Service", _OPERATOR, "The etcd in which Patroni keeps the cluster's state."
 )

@@ -73,10 +73,15 @@ class SwitchoverRequest:
 
 @dataclass(frozen=True)
 class LeaderPosition:
-    """The last WAL position that a leader has published. ``is_end``: it has shut down there, so no commit follows."""
+    """The last WAL position that a leader has published.
+
+    ``is_end``: it has shut down there, so no commit follows. ``lacks_end``: it would have recorded such a shutdown, and
+    has not. Neither holds for Spilo, an earlier image or a standby leader.
+    """
 
     lsn: int
     is_end: bool = False
+    lacks_end: bool = False
 
     def __str__(self) -> str:
         return format_lsn(self.lsn)

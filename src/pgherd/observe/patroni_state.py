@@ -26,7 +26,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.facts.workloads import StatefulSet
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
-from pgjobs.keys import COPY_OF, LOCK_VERSION, WAL_END
+from pgjobs.keys import COPY_OF, LOCK_VERSION, UNKNOWN_WAL_END, WAL_END
 
 if TYPE_CHECKING:  # it imports the models, which reading commands avoid
     from pgherd.facts.observed import Children
@@ -88,9 +88,11 @@ def _position(cluster: str, children: Children) -> LeaderPosition | None:
     view = _leader_object(cluster, store.objects, children) if store is not None else None
     if store is None or view is None or not _state_object(store.objects, StateKey.LEADER, view).belongs_to(store):
         return None
-    annotations = view.metadata.annotations
-    text = annotations.get("optime", "")
-    return LeaderPosition(int(text), annotations.get(WAL_END) == text) if text.isdecimal() and int(text) else None
+    text, end = view.metadata.annotations.get("optime", ""), view.metadata.annotations.get(WAL_END)
+    lsn = int(text) if text.isdecimal() else 0
+    if end == UNKNOWN_WAL_END:
+        return LeaderPosition(lsn, lacks_end=True)
+    return LeaderPosition(lsn, is_end=end == text) if lsn else None
 
 
 def _locks(

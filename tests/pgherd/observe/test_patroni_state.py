@@ -98,6 +98,8 @@ def test_a_requested_switchover(time: str, expected: SwitchoverRequest | None) -
         ({"optime": "95", WAL_END: "90"}, {}, LeaderPosition(95)),
         ({"optime": "90"}, {}, LeaderPosition(90)),
         ({"optime": "0", WAL_END: "0"}, {}, None),
+        ({"optime": "90", WAL_END: "unknown"}, {}, LeaderPosition(90, lacks_end=True)),
+        ({WAL_END: "unknown"}, {}, LeaderPosition(0, lacks_end=True)),
         ({"optime": "90", WAL_END: "90"}, {"etcd_host": "etcd:2379"}, None),
         ({"optime": "90", WAL_END: "90", COPY_OF: "/a"}, {"etcd_host": "etcd:2379"}, LeaderPosition(90, is_end=True)),
     ],

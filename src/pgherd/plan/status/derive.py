@@ -267,6 +267,8 @@ def _stopped(observed: Observed) -> DerivedCondition:
     position = observed.known_state.position
     if position is not None and position.is_end and not observed.instances:
         message += f". Its commits end at the WAL position {position}"
+    elif position is not None and position.lacks_end and not observed.instances:
+        message += ". Its primary has not recorded where its commits end"
     return DerivedCondition(ConditionType.READY, False, Reason.HIBERNATED, message)
 
 

@@ -23,6 +23,7 @@ from pgherd_instance.dcs import copies
 from pgherd_instance.dcs.copier import LAST_COPY, Copier
 from pgherd_instance.dcs.etcd_keys import keys_of
 from pgherd_instance.dcs.kubernetes_api import Api
+from pgherd_instance.patroni.features.leader_key import wal_end_while_leading
 from pgherd_instance.system.patching import Original, add, wrap
 from pgjobs.keys import LAST_ETCD, LAST_LEADER, LOCK_VERSION, WAL_END
 
@@ -105,7 +106,7 @@ class StateCopy:
     def _desired(self) -> copies.Copies:
         cluster = copies.read(self._dcs)
         if cluster.leader and cluster.leader.name == self._api.member:
-            position = {"optime": str(cluster.status.last_lsn), WAL_END: None}
+            position = {"optime": str(cluster.status.last_lsn), WAL_END: wal_end_while_leading()}
             return {"leader": {**self._held_lock(cluster.leader), **position}, **copies.of_state(cluster)}
         self._lock = {}
         return copies.of_state(cluster) if cluster.is_unlocked() else {}

@@ -13,7 +13,8 @@ and would make the member with the previous data look like a lagging replica for
 leader that notices the rollback late publishes it again.
 
 Patroni publishes its WAL position in each cycle, and once more after a clean shutdown. Only that last one includes all
-commits, so it also goes into an annotation of its own.
+commits, so it also goes into an annotation of its own. Until then that annotation says that the end is unknown, which
+tells a crash from an image that never records it.
 """
 
 from __future__ import annotations
@@ -21,11 +22,13 @@ from __future__ import annotations
 import logging
 from typing import Any, NamedTuple
 
+from patroni import global_config
+
 from pgherd_instance.dcs.client import clear_position
 from pgherd_instance.dcs.writes import writes_of
 from pgherd_instance.patroni.features.upgrades import has_other_data
 from pgherd_instance.system.patching import Original, add, wrap
-from pgjobs.keys import WAL_END
+from pgjobs.keys import UNKNOWN_WAL_END, WAL_END
 
 logger = logging.getLogger(__name__)
 
@@ -43,7 +46,7 @@ def install() -> None:
     for dcs in ("patroni.dcs.AbstractDCS", "patroni.dcs.kubernetes.Kubernetes"):
         wrap(f"{dcs}.delete_leader", _release_if_lossless)
         wrap(f"{dcs}.write_leader_optime", _write_position)
-    wrap("patroni.dcs.kubernetes.Kubernetes.patch_or_create", _mark_last_position)
+    wrap("patroni.dcs.kubernetes.Kubernetes._patch_or_create", _mark_last_position)
 
 
 def note_shutdown(shutdown: Original, ha: Any) -> None:
@@ -75,10 +78,17 @@ def _write_position(write: Original, dcs: Any, last_lsn: int) -> None:
 def _mark_last_position(
     write: Original, dcs: Any, name: str, annotations: dict[str, Any], *arguments: Any, **options: Any
 ) -> Any:
-    # A renewal of the lock, which a cancelled task may still send, has a position from before the shutdown.
-    if dcs.own_shutdown and "optime" in annotations and "renewTime" not in annotations:
+    # During a shutdown, a cancelled task may still renew the lock, with a position from before.
+    if "renewTime" in annotations:
+        annotations = {**annotations, WAL_END: wal_end_while_leading()}
+    elif dcs.own_shutdown and "optime" in annotations:
         annotations = {**annotations, WAL_END: annotations["optime"]}
     return write(dcs, name, annotations, *arguments, **options)
+
+
+def wal_end_while_leading() -> str | None:
+    """Return a running leader's annotation. A standby leader has none, because it has no commits of its own."""
+    return None if global_config.is_standby_cluster else UNKNOWN_WAL_END
 
 
 def failover_is_lossless(ha: Any, last_lsn: int | None) -> bool:

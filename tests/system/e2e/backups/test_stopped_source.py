@@ -9,29 +9,34 @@ import pytest
 from pgjobs.keys import SOURCE_IS_GONE
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
-from tests.support.servers.etcd_server import etcd_server
+from tests.support.servers.etcd_server import Etcd, etcd_server
 from tests.system.e2e.commands import command, done
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-stopped-source")]
 
 
-@pytest.fixture(params=["kubernetes", "etcd"])
-def store(request: pytest.FixtureRequest, machine: Platform) -> Iterator[str]:
-    """Let new clusters keep Patroni's state in each store."""
-    if request.param == "kubernetes":
-        yield request.param
-        return
+@pytest.fixture
+def etcd(machine: Platform) -> Iterator[Etcd]:
     with etcd_server(machine.own_address) as server:
         machine.configure(etcd_host=server.host)
-        yield request.param
+        yield server
         machine.configure(etcd_host="")
 
 
-def source_and_standby(machine: Platform, name: str) -> tuple[Cluster, Cluster]:
-    """Return a source whose member 1 leads, and its standby, which is slow to reconnect."""
-    source = Cluster(machine.api, name).create(numberOfInstances=2)
-    source.wait_settled(members=2)
-    command(machine, "switchover", name, "--to", f"{name}-1")
+@pytest.fixture(params=["kubernetes", "etcd"])
+def store(request: pytest.FixtureRequest) -> str:
+    """Let new clusters keep Patroni's state in each store."""
+    if request.param == "etcd":
+        request.getfixturevalue("etcd")
+    return request.param
+
+
+def source_and_standby(machine: Platform, name: str, members: int = 2) -> tuple[Cluster, Cluster]:
+    """Return a source whose last member leads, and its standby, which is slow to reconnect."""
+    source = Cluster(machine.api, name).create(numberOfInstances=members)
+    source.wait_settled(members=members)
+    if members > 1:
+        command(machine, "switchover", name, "--to", f"{name}-1")
     slow = {**source.resource["spec"]["postgresql"], "parameters": {"wal_retrieve_retry_interval": "20s"}}
     standby = Cluster(machine.api, f"{name}-b")
     standby.create(numberOfInstances=1, standby={"standby_host": name}, postgresql=slow)
@@ -51,6 +56,12 @@ def hibernate(machine: Platform, source: Cluster) -> str:
 
 def has_reached(standby: Cluster, position: str) -> bool:
     return standby.ask(f"SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) >= '{position}'")
+
+
+def request_promotion_in_vain(standby: Cluster, cause: str) -> None:
+    confirmed = {SOURCE_IS_GONE: "as by pgherd promote"}
+    standby.api.merge(standby.path, {"metadata": {"annotations": confirmed}, "spec": {"standby": None}})
+    eventually(lambda: cause in standby.condition("Progressing").get("message", ""), "the promotion is held back")
 
 
 def missing_rows(cluster: Cluster, writer: Writer) -> set[int]:
@@ -81,14 +92,37 @@ def test_a_standby_that_was_away_is_promoted_only_after_its_source_has_woken(mac
     eventually(lambda: standby.condition("Ready").get("status") == "True", "the standby has a leader")
     assert not eventually(lambda: [has_reached(standby, end)], "the standby answers")[0]
 
-    confirmed = {SOURCE_IS_GONE: "as by pgherd promote"}
-    machine.api.merge(standby.path, {"metadata": {"annotations": confirmed}, "spec": {"standby": None}})
     cure = f"has not received. To fix: pgherd wake {source.name} -n "
-    eventually(lambda: cure in standby.condition("Progressing").get("message", ""), "the promotion is held back")
+    request_promotion_in_vain(standby, cure)
     assert cure in " ".join(done(machine, "plan", standby.name).split())
     command(machine, "wake", source.name)
     eventually(lambda: "accepts writes" in standby.condition("Progressing").get("message", ""), "it is still held back")
     eventually(lambda: has_reached(standby, end), "the standby gets the rest")
+    hibernate(machine, source)
+    command(machine, "promote", standby.name)
+
+    assert missing_rows(standby, writer) == set()
+
+
+def test_a_source_that_stopped_without_etcd_holds_the_promotion_back(machine: Platform, etcd: Etcd) -> None:
+    """Its last published position is older than its last commits, so reaching it proves nothing."""
+    source, standby = source_and_standby(machine, "acid-unrecorded", members=1)
+    with etcd.down(), Writer(source) as writer:
+        command(machine, "hibernate", standby.name)
+        eventually(lambda: not standby.pods(), "the standby stops")
+        writer.progress()
+        command(machine, "hibernate", source.name)
+        eventually(lambda: not source.pods(), "the source stops")
+    unrecorded = "has not recorded where its commits end"
+    eventually(lambda: unrecorded in source.condition("Ready")["message"], "the source says so")
+    command(machine, "wake", standby.name)
+    eventually(lambda: standby.condition("Ready").get("status") == "True", "the standby has a leader")
+    assert missing_rows(standby, writer)
+
+    request_promotion_in_vain(standby, unrecorded)
+    command(machine, "wake", source.name)
+    eventually(lambda: standby.ask("SELECT status FROM pg_stat_wal_receiver") == "streaming", "the standby streams")
+    source.wait_settled(members=1)
     hibernate(machine, source)
     command(machine, "promote", standby.name)
 
