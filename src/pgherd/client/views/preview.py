@@ -141,10 +141,11 @@ async def preview_cluster(
     now = datetime.now(UTC)
     async with http_session() as http:
         around, teams = SurroundingsOrPublished(outside), TeamsOrPublished(outside, http)
-        named = NamedOrPublished(outside, caches, has_secrets=SECRETS.kind not in unread)
+        has_secrets = SECRETS.kind not in unread
+        named = NamedOrPublished(outside, caches, has_secrets=has_secrets)
         observer = Observer(caches, http, around, named, session.kube.learned, unread, teams)
         observed = await observer.observe(key, resource, config)
-        if await fill_source(outside, caches, observed):
+        if await fill_source(outside, caches, observed, has_secrets=has_secrets):
             observed = await observer.observe(key, resource, config)
         if not scenario.now and _waits_for_others(resource):
             observed = replace(observed, rollout_wait_reason=await _others_first(session, resource, config, now))

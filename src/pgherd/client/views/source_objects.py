@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
-
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.client.views.outside import Outside
-from pgherd.errors import Forbidden, NotFound
+from pgherd.errors import Forbidden
+from pgherd.facts.members import MemberRole
 from pgherd.facts.observed import Observed
 from pgherd.facts.services import Service
 from pgherd.kube.caches import Caches
@@ -22,24 +21,34 @@ from pgherd.observe.source_cluster import (
 )
 
 
-async def fill_source(outside: Outside, caches: Caches, observed: Observed) -> bool:
-    """Add the source to the caches. True if it is a Service that the operator sees too."""
+async def fill_source(outside: Outside, caches: Caches, observed: Observed, *, has_secrets: bool) -> bool:
+    """Add the source to the caches. True if it is a Service that the operator sees too.
+
+    Without ``has_secrets``, the forecast already says that it could not read the Secrets of this namespace.
+    """
     manifest = observed.manifest
-    host = source_host(manifest, observed.patroni) if isinstance(manifest, Postgresql) else ""
-    if not host:
+    if not isinstance(manifest, Postgresql) or not (host := source_host(manifest, observed.patroni)):
         return False
     try:
         services = await _candidates(outside, caches.label, host)
         caches.fill(SERVICES, (one for one in services if outside.may_be_watched(one.metadata.namespace)))
         service = source_service(caches, host, observed.key.namespace)
         if service is not None:
-            await _fill_cluster(outside, caches, service)
+            await _fill_cluster(outside, caches, service, has_secrets=has_secrets)
     except Forbidden as refusal:
-        # A cluster that already follows this host has no step that depends on it, and the host may be no Service.
-        if followed_host(observed.patroni) not in ("", host):
+        # The host may be no Service, so the refusal matters only if a step depends on the source.
+        if _needs_source(observed, manifest, host):
             outside.lacks(f"the source {host}", refusal)
         return False
     return service is not None
+
+
+def _needs_source(observed: Observed, manifest: Postgresql, host: str) -> bool:
+    """True if the cluster is to be promoted, or follows its source under another name than ``host``."""
+    if manifest.spec.standby is None:
+        leader = observed.leader.member if observed.leader is not None else None
+        return leader is not None and leader.role is MemberRole.STANDBY_LEADER
+    return followed_host(observed.patroni) not in ("", host)
 
 
 async def _candidates(outside: Outside, label: str, host: str) -> list[Service]:
@@ -51,16 +60,19 @@ async def _candidates(outside: Outside, label: str, host: str) -> list[Service]:
     try:
         return await session.kube.list(SERVICES, Selection("", label))
     except Forbidden:
-        return await session.kube.list(SERVICES, Selection(session.namespace, label))
+        nearby = await session.kube.list(SERVICES, Selection(session.namespace, label))
+        if not any(service.spec.cluster_ip == host for service in nearby):
+            raise
+        return nearby
 
 
-async def _fill_cluster(outside: Outside, caches: Caches, service: Service) -> None:
+async def _fill_cluster(outside: Outside, caches: Caches, service: Service, *, has_secrets: bool) -> None:
     session, namespace = outside.session, service.metadata.namespace
     name = service.metadata.labels[caches.label]
     children = Selection(namespace, f"{caches.label}={name}")
-    caches.fill(POSTGRESQLS, filter(None, [await session.kube.find(POSTGRESQLS.at(namespace, name))]))
+    resource = await session.kube.find(POSTGRESQLS.at(namespace, name))
+    caches.fill(POSTGRESQLS, [resource] if resource is not None else [])
     for kind in READ_OF_SOURCE:
         caches.fill(kind, await session.kube.list(kind, children))
-    if namespace == session.namespace:
-        with contextlib.suppress(Forbidden, NotFound):  # the forecast reports unreadable Secrets for the cluster itself
-            caches.fill(SECRETS, await session.kube.list(SECRETS, children))
+    if has_secrets and namespace == session.namespace:
+        caches.fill(SECRETS, await session.kube.list(SECRETS, children))
