@@ -190,6 +190,10 @@ def test_a_second_cluster(team: Team, monkeypatch: pytest.MonkeyPatch) -> None:
     user, standby = team.people.user, Cluster(team.cluster.api, "acid-standby")
     standby.create(numberOfInstances=1, postgresql={"version": "17"}, standby={"standby_host": NAME})
     eventually(standby.settled, "the standby runs")
+    assert team.people.same_plan(standby.name)["notSeen"] == []
+    for host, is_readable in ((team.cluster.service_address(), True), ("acid-far.default", False), ("10.9.9.9", False)):
+        planned = user.run("set", standby.name, f"standby.standby_host={host}", "--dry-run").text
+        assert (f"the source {host}: " not in planned) == is_readable, planned
     assert "accepts writes" in user.run("promote", standby.name, "--force", "--yes").text
     monkeypatch.setenv("PGPASSWORD", user.run("password", standby.name).out.strip())
     url = f"postgresql://postgres@{standby.service_address()}:5432"
