@@ -234,6 +234,12 @@ SOURCE_IS_GONE = _annotation(
     _COMMAND,
     "Confirms that a silent source is gone. Each confirmation has a new value.",
 )
+SOURCE_HIBERNATED_AT = _annotation(
+    "pgherd.io/source-hibernated-at",
+    _CLUSTER,
+    _OPERATOR,
+    "The last WAL position of a hibernated source, in bytes. `unknown` follows if it may have later commits.",
+)
 SLOT_TO_DROP = _annotation(
     "pgherd.io/slot-to-drop",
     _CLUSTER,

@@ -54,6 +54,7 @@ from pgherd.plan.deletion.temporary_clone import plan_clone_expiry
 from pgherd.plan.disturbance import Pass
 from pgherd.plan.effective.follow_up import plan_verdicts
 from pgherd.plan.leadership.election import plan_election
+from pgherd.plan.leadership.hibernated_source import plan_source_position
 from pgherd.plan.leadership.replay_stop import plan_replay_stop
 from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.admission import plan_admission
@@ -180,6 +181,7 @@ CONCERNS = (
     Concern("bootstrap", plan_bootstrap),
     # The StatefulSet records which keys are ours, before Patroni has them (plan/comparison/managed_keys.py).
     Concern("configuration", lambda this: this.configuration, needs=(pods,)),
+    Concern("position of the source", plan_source_position, independent=True),
     Concern("role of the cluster", lambda this: this.cluster_role, needs=(pods,)),
     Concern("end of the replay", plan_replay_stop),
     # A resized pod must keep its amounts when it is recreated.

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 
 from pgherd.facts.minor_versions import data_writer, older_members
 from pgherd.facts.observed import Observed
-from pgherd.facts.replication_reports import timestamp
+from pgherd.facts.replication_reports import replication_fault, timestamp
 from pgherd.facts.source import Alive, Silent, SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
@@ -34,6 +34,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import ChangeClusterRole, Step, StoreWriterRecord, Switchover, Wait
 from pgjobs import writer
 from pgjobs.older_servers import promotion_refusal
+from pgjobs.replication import Cause
 from pgjobs.writer import SILENCE, Record
 
 RECHECK = 5.0
@@ -223,6 +224,11 @@ def _of_standby(cluster: Cluster, action: Action, record: Record) -> str:
             f"{name} has the data of another cluster, or was upgraded or restored, and so cannot hand over. To fix: if "
             f"it has the right data, add spec.standby again and recreate this standby. Otherwise stop it; {anyway}"
         )
+    if isinstance(source, SourceServer) and _misses_wal(observed):
+        return (
+            f"{name} no longer has the WAL that this cluster needs, so stopping it would not help. To fix: add "
+            f"spec.standby again, and do what the condition Replicating says; {anyway}"
+        )
     if isinstance(source, SourceServer):
         return f"{_without_handover(source, name)}; {anyway}"
     if isinstance(source, Silent) and source.may_archive:
@@ -232,6 +238,11 @@ def _of_standby(cluster: Cluster, action: Action, record: Record) -> str:
         return f"{name} is silent since {since}, and counts as lost at {until}. If it is gone, run pgherd promote {own}"
     fix = "To fix: repair its login or its leader, or stop it; " if isinstance(source, Alive) else ""
     return f"{name} may still accept writes ({source.reason}). {fix}{anyway}"
+
+
+def _misses_wal(observed: Observed) -> bool:
+    fault = replication_fault(observed.leader.member) if observed.leader is not None else None
+    return fault is not None and fault.cause == Cause.WAL_MISSING
 
 
 def _lacks_own_end(observed: Observed, record: Record) -> bool:

@@ -16,6 +16,7 @@ from pgherd.plan.leadership.pair import poll_interval
 from pgherd.plan.operations.cluster_role import demote
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchDynamicConfiguration
+from pgjobs.replication import TAG, Cause, Mode, Stage
 from pgjobs.writer import ZERO, Position, Record, as_patch, record_in, version
 from tests.pgherd.plan.leadership.pairs import CONFIRMED, HERE, OWN, answering
 from tests.pgherd.plan.statuses import conditions
@@ -53,6 +54,14 @@ def stored(cluster: Cluster) -> Record | None:
     (patch,) = (step for step in steps if isinstance(step, PatchDynamicConfiguration))
     assert patch.expects == version(cluster.observed.dynamic)
     return record_in(patch.patch)
+
+
+def test_a_standby_that_cannot_catch_up_is_not_told_to_stop_its_source() -> None:
+    fault = {"stage": Stage.RECEIVE, "cause": Cause.WAL_MISSING, "since": 1}
+    leader = STANDBY_LEADER.but(state="running", tags={TAG: {"mode": Mode.STREAM, "fault": fault}})
+    cluster = make_cluster([leader], spec={}, was=STANDBY, dynamic=FOLLOWS | as_patch(ASKING))
+    (held,) = told(answering(cluster, PRIMARY))
+    assert "acid-source no longer has the WAL that this cluster needs" in held
 
 
 @pytest.mark.parametrize(

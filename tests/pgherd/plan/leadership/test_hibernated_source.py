@@ -10,19 +10,24 @@ from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.key import Key
 from pgherd.facts.patroni_state import LeaderPosition
 from pgherd.facts.source import Silent, SourceCluster
+from pgherd.plan.leadership.hibernated_source import StoreSourcePosition
 from pgherd.plan.planner import plan_cluster
+from pgjobs.keys import SOURCE_HIBERNATED_AT
 from pgjobs.writer import Record, as_patch
 from tests.pgherd.plan.leadership.pairs import CONFIRMED, OWN, answering
-from tests.pgherd.plan.worlds import STANDBY_LEADER, effects, make_cluster
+from tests.pgherd.plan.worlds import LEADER, STANDBY_LEADER, effects, make_cluster
 
 PROMOTE = "promote the standby cluster"
+WITHOUT_STREAM = STANDBY_LEADER.but(state="running")
 
 
-def promotion(position, service="acid-source"):
+def promotion(position, service="acid-source", stored="", leader=WITHOUT_STREAM, running_member=""):
     dynamic = {SECTION: {"host": "acid-source"}} | as_patch(Record(OWN, asks=True))
     was = {"standby": {"standby_host": "acid-source"}}
-    cluster = make_cluster([STANDBY_LEADER.but(position=1000)], spec={}, was=was, dynamic=dynamic, metadata=CONFIRMED)
-    source = SourceCluster(name=service, key=Key("far", "acid-source"), hibernated_at=position)
+    metadata = {"annotations": CONFIRMED["annotations"] | ({SOURCE_HIBERNATED_AT: stored} if stored else {})}
+    cluster = make_cluster([leader.but(position=1000)], spec={}, was=was, dynamic=dynamic, metadata=metadata)
+    key = Key("far", "acid-source") if service else Key("", "")
+    source = SourceCluster(name=service, key=key, hibernated_at=position, running_member=running_member)
     cluster = replace(cluster, observed=replace(cluster.observed, source_cluster=source))
     return plan_cluster(answering(cluster, Silent("no route")))
 
@@ -55,3 +60,32 @@ def test_a_source_that_has_not_recorded_its_end_holds_the_promotion_back():
 def test_a_standby_of_the_replicas_is_told_to_follow_the_primary():
     made = promotion(LeaderPosition(1001), service="acid-source-repl.far")
     assert any("and pgherd set acid-demo standby.standby_host=acid-source.far," in one.because for one in made.blocked)
+
+
+@pytest.mark.parametrize(("stored", "is_held"), [("1001", True), ("999 unknown", True), ("1000", False), ("x", False)])
+def test_the_hold_outlives_the_source(stored, is_held):
+    made = promotion(None, service="", stored=stored)
+    assert (PROMOTE not in effects(made)) == is_held
+    assert any("now deleted or lost. To fix: restore it" in one.because for one in made.blocked) == is_held
+
+
+def test_a_later_hibernation_replaces_the_stored_position():
+    assert PROMOTE in effects(promotion(LeaderPosition(1000, is_end=True), stored="999 unknown"))
+
+
+@pytest.mark.parametrize(
+    ("position", "around", "written"),
+    [
+        (LeaderPosition(1001, is_end=True), {}, ["1001"]),
+        (LeaderPosition(999, lacks_end=True), {"stored": "5"}, ["999 unknown"]),
+        (LeaderPosition(1001), {"stored": "1001"}, []),
+        (LeaderPosition(1001), {"stored": "5", "running_member": "acid-source-0", "leader": STANDBY_LEADER}, []),
+        (None, {"stored": "1001"}, []),
+        (None, {"stored": "1001", "leader": STANDBY_LEADER}, [None]),
+        (LeaderPosition(1001), {"stored": "1001", "leader": LEADER}, [None]),
+    ],
+)
+def test_the_position_is_stored_from_the_stop_until_a_stream_or_a_promotion(position, around, written):
+    steps = (step for section in promotion(position, **around).sections for step in section.steps)
+    patches = (step.patch for step in steps if isinstance(step, StoreSourcePosition))
+    assert [patch["metadata"]["annotations"][SOURCE_HIBERNATED_AT] for patch in patches] == written

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pgjobs.keys import SOURCE_IS_GONE
+from pgjobs.keys import SOURCE_HIBERNATED_AT, SOURCE_IS_GONE
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.servers.etcd_server import Etcd, etcd_server
@@ -127,6 +127,27 @@ def test_a_source_that_stopped_without_etcd_holds_the_promotion_back(machine: Pl
     command(machine, "promote", standby.name)
 
     assert missing_rows(standby, writer) == set()
+
+
+def test_a_deletion_of_the_source_does_not_release_the_hold(machine: Platform) -> None:
+    source, standby = source_and_standby(machine, "acid-removed", members=1)
+    with Writer(source) as writer:
+        command(machine, "hibernate", standby.name)
+        eventually(lambda: not standby.pods(), "the standby stops")
+        writer.progress()
+        hibernate(machine, source)
+    command(machine, "wake", standby.name)
+    eventually(lambda: standby.condition("Ready").get("status") == "True", "the standby has a leader")
+    request_promotion_in_vain(standby, "has not received. To fix: pgherd wake")
+
+    machine.api.call("DELETE", source.path)
+    eventually(lambda: machine.api.find(source.path) is None, "the source is deleted")
+    request_promotion_in_vain(standby, "now deleted or lost")
+    assert standby.ask("SELECT pg_is_in_recovery()")
+
+    command(machine, "promote", standby.name, "--force")
+    assert missing_rows(standby, writer)
+    eventually(lambda: SOURCE_HIBERNATED_AT not in standby.resource["metadata"]["annotations"], "the note is cleared")
 
 
 def test_a_deletion_that_keeps_the_volumes_waits_for_the_standby(machine: Platform) -> None:
