@@ -31,6 +31,7 @@ from pgherd.controllers.roll_call import RollCall
 from pgherd.controllers.rollout import Rollout
 from pgherd.controllers.schedule import SOON, PassEnd, schedule
 from pgherd.controllers.second_writers import SecondWriters
+from pgherd.controllers.standbys import Standbys
 from pgherd.controllers.surveys import Surveys
 from pgherd.controllers.tenants.rounds import TenantRounds
 from pgherd.controllers.unfinished import Unfinished, all_transient
@@ -103,6 +104,7 @@ class Controller:
     surveys: Surveys = field(default_factory=Surveys)
     roll_call: RollCall = field(default_factory=RollCall)
     second_writers: SecondWriters = field(default_factory=SecondWriters)
+    standbys: Standbys = field(default_factory=Standbys)
 
     def on_change(self, change: Change) -> None:
         """Queue the affected clusters. Live changes take priority over the initial list."""
@@ -116,6 +118,8 @@ class Controller:
         if change.resource in HEARD_BY_PATRONI and not change.initial:
             self.recheck.update(touched)
         for key in touched:
+            for standby in self.standbys.affected_by(key, self.observer.caches):
+                self.queue.add(standby, Priority.CHANGE)
             if change.resource in INPUTS:
                 self.dead_leaders.queue.add(key, Priority.RESYNC if change.initial else Priority.CHANGE)
             if _asks_for_a_new_pod(change):
@@ -199,6 +203,7 @@ class Controller:
             return None  # it was recreated; the event is still to come
         config = self.configuration()
         planned = await self._observe_and_plan(target, config, gone=resource is None)
+        self.standbys.follow(planned.observed)
         is_current = key in self.deleted if resource is None else await self._is_newest(planned.observed, resource)
         if not is_current or not await self.rollout.begin(planned, config):
             self.queue.add_after(key, SOON)
@@ -252,6 +257,7 @@ class Controller:
         self.surveys.evict(key)
         self.roll_call.evict(key)
         self.second_writers.evict(key)
+        self.standbys.evict(key)
         self.reporter.evict(key)
         self.unfinished.evict(key)
 

@@ -85,8 +85,9 @@ def _fix(observed: Observed) -> str:
     own, (namespace, name) = observed.key.name, observed.source_cluster.key
     if observed.source_cluster.hibernated_at is None:
         return (
-            "That cluster is now deleted or lost. To fix: restore it from its volumes or its archive, and use it "
-            f"instead of {own}; pgherd promote {own} --force accepts the loss"
+            "That cluster is now deleted or lost. To fix: restore it from its volumes or its archive, which pgherd "
+            f"backups SOURCE --deleted lists, and use it instead of {own}; "
+            f"pgherd promote {own} --force accepts the loss"
         )
     service, dot, place = observed.source_cluster.name.partition(".")
     # The replicas stop before the primary's last commits.

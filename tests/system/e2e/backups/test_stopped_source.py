@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from pgjobs.keys import SOURCE_HIBERNATED_AT, SOURCE_IS_GONE
+from pgjobs.writer import format_lsn
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.servers.etcd_server import Etcd, etcd_server
@@ -148,6 +149,30 @@ def test_a_deletion_of_the_source_does_not_release_the_hold(machine: Platform) -
     command(machine, "promote", standby.name, "--force")
     assert missing_rows(standby, writer)
     eventually(lambda: SOURCE_HIBERNATED_AT not in standby.resource["metadata"]["annotations"], "the note is cleared")
+
+
+def test_a_hibernated_standby_follows_the_position_of_its_source(machine: Platform) -> None:
+    """It has no change of its own, and is woken only after the source's deletion."""
+    source, standby = source_and_standby(machine, "acid-unseen", members=1)
+    command(machine, "hibernate", standby.name)
+    eventually(lambda: not standby.pods(), "the standby stops")
+
+    def stored() -> str:
+        lsn = standby.resource["metadata"].get("annotations", {}).get(SOURCE_HIBERNATED_AT, "")
+        return format_lsn(int(lsn)) if lsn.isdecimal() else lsn
+
+    first = hibernate(machine, source)
+    eventually(lambda: stored() == first, "the position is stored")
+    command(machine, "wake", source.name)
+    source.wait_settled(members=1)
+    last = hibernate(machine, source)
+    eventually(lambda: stored() == last, "the position is replaced")
+    machine.api.call("DELETE", source.path)
+    eventually(lambda: machine.api.find(source.path) is None, "the source is deleted")
+    command(machine, "wake", standby.name)
+    eventually(lambda: standby.condition("Ready").get("status") == "True", "the standby has a leader")
+
+    request_promotion_in_vain(standby, f"hibernated with WAL up to {last}")
 
 
 def test_a_deletion_that_keeps_the_volumes_waits_for_the_standby(machine: Platform) -> None:
