@@ -150,16 +150,15 @@ async def test_an_own_status_triggers_nothing_and_any_other_change_does(kube: Ku
     async with caches_of(kube, Scope((namespace,), (POSTGRESQLS,))) as (caches, changes):
         await kube.patch(ref, {"status": {"PostgresClusterStatus": "Creating"}}, subresource="status")
         await until(lambda: len(changes) == 2)
-        writing = remembering(kube, caches)
-        for number in range(50):
-            seen = len(changes)
-            await writing.patch(ref, {"status": {"PostgresClusterStatus": f"Running {number}"}}, subresource="status")
-            await writing.patch(ref, {"spec": {"teamId": f"team-{number}"}})
-            assert f"team-{number}".encode() in bytes(changes[-1].new.spec)  # type: ignore[union-attr]
-            # An event may overtake the response to its write. It then triggers a pass, which is correct.
-            if len(changes) == seen + 1:
-                return
-        pytest.fail("every status triggered a reconcile, although it was in the cache already")
+
+    # The watch has ended, because an event that overtakes the response to its write triggers a pass.
+    writing = remembering(kube, caches)
+    written = await writing.patch(ref, {"status": {"PostgresClusterStatus": "Running"}}, subresource="status")
+    assert caches.get(POSTGRESQLS, namespace, "c") == written
+    assert caches.store(POSTGRESQLS).put(written) is None, "its event is a duplicate"
+    assert len(changes) == 2
+    await writing.patch(ref, {"spec": {"teamId": "another"}})
+    assert [b"another" in bytes(change.new.spec) for change in changes[2:]] == [True]
 
 
 async def test_several_namespaces_but_no_other(kube: Kube) -> None:
