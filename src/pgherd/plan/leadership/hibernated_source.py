@@ -34,7 +34,7 @@ class StoreSourcePosition(PatchObject):
 
 
 def plan_source_position(cluster: Cluster) -> Iterator[Step]:
-    """Store the position of a source that has stopped, until this cluster streams again or is promoted."""
+    """Store the position of a source that hibernates, until this cluster streams again or is promoted."""
     observed = cluster.observed
     text = _to_store(observed)
     if text != _stored_text(observed):
@@ -66,8 +66,11 @@ def _to_store(observed: Observed) -> str:
     if leader is not None and leader.member is not None and leader.member.role is MemberRole.LEADER:
         return ""
     position = source.hibernated_at
+    if position is not None and position.lacks_end:
+        # The position of a primary that still runs would change in each pass.
+        return f"{0 if source.running_member else position.lsn} {UNKNOWN_WAL_END}"
     if position is not None and not source.running_member:
-        return f"{position.lsn} {UNKNOWN_WAL_END}" if position.lacks_end else str(position.lsn)
+        return str(position.lsn)
     streams = leader is not None and leader.status is not None and leader.status.streams
     return "" if streams and position is None else _stored_text(observed)
 

@@ -62,7 +62,9 @@ def test_a_standby_of_the_replicas_is_told_to_follow_the_primary():
     assert any("and pgherd set acid-demo standby.standby_host=acid-source.far," in one.because for one in made.blocked)
 
 
-@pytest.mark.parametrize(("stored", "is_held"), [("1001", True), ("999 unknown", True), ("1000", False), ("x", False)])
+@pytest.mark.parametrize(
+    ("stored", "is_held"), [("1001", True), ("0 unknown", True), ("999 unknown", True), ("1000", False), ("x", False)]
+)
 def test_the_hold_outlives_the_source(stored, is_held):
     made = promotion(None, service="", stored=stored)
     assert (PROMOTE not in effects(made)) == is_held
@@ -80,12 +82,14 @@ def test_a_later_hibernation_replaces_the_stored_position():
         (LeaderPosition(999, lacks_end=True), {"stored": "5"}, ["999 unknown"]),
         (LeaderPosition(1001), {"stored": "1001"}, []),
         (LeaderPosition(1001), {"stored": "5", "running_member": "acid-source-0", "leader": STANDBY_LEADER}, []),
+        (LeaderPosition(999, lacks_end=True), {"running_member": "acid-source-0"}, ["0 unknown"]),
+        (LeaderPosition(1005, lacks_end=True), {"running_member": "acid-source-0", "stored": "0 unknown"}, []),
         (None, {"stored": "1001"}, []),
         (None, {"stored": "1001", "leader": STANDBY_LEADER}, [None]),
         (LeaderPosition(1001), {"stored": "1001", "leader": LEADER}, [None]),
     ],
 )
-def test_the_position_is_stored_from_the_stop_until_a_stream_or_a_promotion(position, around, written):
+def test_the_position_is_stored_from_the_hibernation_until_a_stream_or_a_promotion(position, around, written):
     steps = (step for section in promotion(position, **around).sections for step in section.steps)
     patches = (step.patch for step in steps if isinstance(step, StoreSourcePosition))
     assert [patch["metadata"]["annotations"][SOURCE_HIBERNATED_AT] for patch in patches] == written
