@@ -9,6 +9,7 @@ Invariant: the hold lasts until the woken source shows that it runs.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -19,6 +20,8 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.replay_stop import requested_stop
 from pgherd.plan.steps import PatchObject, Step
 from pgjobs.keys import SOURCE_HIBERNATED_AT, UNKNOWN_WAL_END
+
+_POSITION = re.compile(r"[0-9]{1,20}")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -80,8 +83,11 @@ def _stored_text(observed: Observed) -> str:
 
 
 def _stored(observed: Observed) -> LeaderPosition | None:
-    lsn, _, end = _stored_text(observed).partition(" ")
-    return LeaderPosition(int(lsn), lacks_end=end == UNKNOWN_WAL_END) if lsn.isdecimal() else None
+    """Parse the annotation. Any text but a plain position leaves the end of the source's commits unknown."""
+    text = _stored_text(observed)
+    if _POSITION.fullmatch(text):
+        return LeaderPosition(int(text))
+    return LeaderPosition(0, lacks_end=True) if text else None
 
 
 def _fix(observed: Observed) -> str:

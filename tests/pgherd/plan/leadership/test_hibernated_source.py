@@ -63,7 +63,17 @@ def test_a_standby_of_the_replicas_is_told_to_follow_the_primary():
 
 
 @pytest.mark.parametrize(
-    ("stored", "is_held"), [("1001", True), ("0 unknown", True), ("999 unknown", True), ("1000", False), ("x", False)]
+    ("stored", "is_held"),
+    [
+        ("1001", True),
+        ("0 unknown", True),
+        ("999 unknown", True),
+        ("1000", False),
+        ("", False),
+        ("0/3E8", True),
+        ("1000 x", True),
+        pytest.param("9" * 5000, True, id="too long for int"),
+    ],
 )
 def test_the_hold_outlives_the_source(stored, is_held):
     made = promotion(None, service="", stored=stored)
