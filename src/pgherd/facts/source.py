@@ -20,7 +20,7 @@ class SourceCluster:
     Secret with its password, of a source in the same namespace. ``clone_secret``: name of the Secret with which a clone
     reads its source, where the name template does not give it. ``key`` and ``uid``: of its manifest.
     ``running_member``: one of its pods that runs on a reachable node. ``hibernated_at``: its last WAL position, if it
-    is hibernated, or has had no leader since.
+    is hibernated, or has had no leader since. ``follows``: the UID of its own source, if it is a standby cluster.
     """
 
     name: str = ""
@@ -31,6 +31,7 @@ class SourceCluster:
     running_member: str = ""
     key: Key = field(default_factory=lambda: Key("", ""))
     hibernated_at: LeaderPosition | None = None
+    follows: str = ""
 
 
 @dataclass(frozen=True)

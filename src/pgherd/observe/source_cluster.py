@@ -20,7 +20,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED
-from pgherd.facts.patroni_state import LeaderPosition
+from pgherd.facts.patroni_state import PatroniState
 from pgherd.facts.services import Service
 from pgherd.facts.source import SourceCluster
 from pgherd.facts.unknown import Unknown
@@ -70,8 +70,14 @@ def _managed(caches: Caches, key: Key) -> SourceCluster:
     is_hibernated = resource.is_hibernated
     # The last pod of a hibernation publishes its position only as it ends.
     running = (one.name for one in members if one.running and not one.lost and (is_hibernated or not one.terminating))
-    position = _position(caches, key) if is_hibernated or _is_waking(caches, key) else None
-    return SourceCluster(key=key, uid=resource.metadata.uid, running_member=next(running, ""), hibernated_at=position)
+    state = _state(caches, key)
+    return SourceCluster(
+        key=key,
+        uid=resource.metadata.uid,
+        running_member=next(running, ""),
+        hibernated_at=state.position if is_hibernated or _is_waking(caches, key) else None,
+        follows=_followed_cluster(state),
+    )
 
 
 def _is_waking(caches: Caches, key: Key) -> bool:
@@ -79,10 +85,17 @@ def _is_waking(caches: Caches, key: Key) -> bool:
     return MemberVolumes(key.name, _cached(caches, CLAIMS, key)).first_to_start().is_newest
 
 
-def _position(caches: Caches, key: Key) -> LeaderPosition | None:
+def _state(caches: Caches, key: Key) -> PatroniState:
     children = {kind.kind: _cached(caches, kind, key) for kind in (STATEFUL_SETS, *STATE_RESOURCES)}
     state = read_patroni_state(key.name, children)
-    return None if isinstance(state, Unknown) else state.position
+    return PatroniState() if isinstance(state, Unknown) else state
+
+
+def _followed_cluster(state: PatroniState) -> str:
+    if isinstance(state.configuration, Unknown) or not state.configuration.get(SECTION):
+        return ""
+    record = record_in(state.configuration)
+    return record.partner if record is not None else ""
 
 
 def _cached(caches: Caches, kind: Resource[Any], key: Key) -> dict[str, Any]:

@@ -15,7 +15,7 @@ from pgherd.plan.apply import difference, is_foreign, refuse_other_program, taki
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
-from pgherd.plan.leadership.pair import needs_source_archive
+from pgherd.plan.leadership.pair import needs_source_archive, why_not_wake
 from pgherd.plan.members.scaling import Scale
 from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.members.zalando_statefulset import statefulset_differences
@@ -52,7 +52,7 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
         yield from first
         return
     is_stopped = current is None or not current.spec.replicas
-    if is_stopped and manifest["spec"]["replicas"] and (reason := why_not_start(cluster)):
+    if is_stopped and manifest["spec"]["replicas"] and (reason := _start_refusal(cluster)):
         yield Blocked("the start of the members", reason, alarm=True)
         return
     yield from plan_consumers(cluster)
@@ -63,6 +63,10 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     for step in _write(cluster, current, manifest):
         yield held or replace(step, changes_template=is_untried)
     yield from scale.items
+
+
+def _start_refusal(cluster: Cluster) -> str:
+    return why_not_start(cluster) or why_not_wake(cluster.observed, cluster.context)
 
 
 def _not_yet(cluster: Cluster) -> Blocked | None:

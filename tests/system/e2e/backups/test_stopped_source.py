@@ -186,3 +186,37 @@ def test_a_deletion_that_keeps_the_volumes_waits_for_the_standby(machine: Platfo
     command(machine, "promote", standby.name)
 
     assert missing_rows(standby, writer) == set()
+
+
+def test_a_replaced_source_does_not_wake_as_a_second_writer(machine: Platform, store: str) -> None:
+    source, standby = source_and_standby(machine, f"acid-replaced-{store}")
+    end = hibernate(machine, source)
+    eventually(lambda: has_reached(standby, end), "the standby has every commit")
+    command(machine, "promote", standby.name)
+
+    machine.api.merge(source.path, {"spec": {"standby": {"standby_host": standby.name}}})
+    printed = command(machine, "wake", source.name)
+    cause = "would accept writes despite spec.standby"
+    eventually(lambda: source.pods() or cause in source.condition("Progressing").get("message", ""), "it is decided")
+    assert not source.pods()
+    assert cause in " ".join(printed.split())
+
+    machine.api.merge(source.path, {"spec": {"standby": None}})
+    source.wait_settled(members=2)
+    assert not source.ask("SELECT pg_is_in_recovery()")
+
+
+def test_a_source_wakes_to_hand_over_to_its_standby(machine: Platform) -> None:
+    source, standby = source_and_standby(machine, "acid-yielding", members=1)
+    with Writer(source) as writer:
+        writer.progress()
+        hibernate(machine, source)
+
+    machine.api.merge(source.path, {"spec": {"standby": {"standby_host": standby.name}}})
+    command(machine, "wake", source.name)
+    eventually(source.pods, "the source starts")
+    machine.api.merge(standby.path, {"spec": {"standby": None}})
+    eventually(lambda: not standby.ask("SELECT pg_is_in_recovery()"), "the standby takes over")
+
+    assert eventually(lambda: source.ask("SELECT pg_is_in_recovery()"), "the source follows")
+    assert missing_rows(standby, writer) == set()
