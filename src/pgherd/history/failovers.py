@@ -156,7 +156,9 @@ def _explained(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime)
 
     A step explains only one timeline, so a failover shortly after a switchover is still recorded.
     """
-    dated = {change.timeline: change.at or now for change in changes if change.at or change.timeline > ledger.timeline}
+    # A new timeline without a date counts as started now, unless a later one has a date.
+    last_known = max([ledger.timeline, *(change.timeline for change in changes if change.at)])
+    dated = {change.timeline: change.at or now for change in changes if change.at or change.timeline > last_known}
     for entry in ledger.entries:
         for step in entry.steps:
             starts_timeline = step.moves_leader and step.kind != _RESTART

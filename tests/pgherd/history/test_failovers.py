@@ -147,9 +147,10 @@ def test_only_a_step_that_can_start_a_timeline_explains_one(kind, impact, failov
     assert len(notes(ledger)) == failovers
 
 
-def test_the_timeline_that_a_standby_followed_before_its_promotion_is_not_a_failover() -> None:
+@pytest.mark.parametrize("ended", [NOW, None], ids=["closed entry", "open entry"])
+def test_the_timeline_that_a_standby_followed_before_its_promotion_is_not_a_failover(ended) -> None:
     promotion = RecordedStep("promote the standby cluster", "", "ChangeClusterRole", NOW)
-    entry = Entry(number=1, began=NOW, causes=(Cause(Origin.MANIFEST),), steps=(promotion,), ended=NOW)
+    entry = Entry(number=1, began=NOW, causes=(Cause(Origin.MANIFEST),), steps=(promotion,), ended=ended)
     changes = read_changes(json.dumps([[1, 4000, "no target"], *json.loads(patronis((2, NOW)))]))
     ledger = Ledger(number=2, entries=(entry,), timeline=1, leader="demo-0")
     assert not notes(note_failovers(ledger, changes, NOW + timedelta(seconds=5)))
