@@ -55,10 +55,11 @@ def _keep_primary_away(scene: Scene) -> contextlib.AbstractContextManager[None]:
 
 
 def _keep_replica_away(scene: Scene) -> contextlib.AbstractContextManager[None]:
-    """The member whose data a rollback returns to is no such replica."""
+    """The member whose data a rollback returns to is no such replica. A stopped source leaves only its standby's."""
     steps = (step for one in scene.unfinished() for step in one.get("status", {}).get("steps", ()))
     leading = {scene.writer.writes[-1].member, *(step.get("before", {}).get("member") for step in steps)}
-    return _keep_away(scene, max(scene.cluster.pods().keys() - leading))
+    members = scene.cluster.pods() or scene.standby.replicas()
+    return _keep_away(scene, max(set(members) - leading))
 
 
 @contextlib.contextmanager

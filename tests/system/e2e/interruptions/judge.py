@@ -249,10 +249,12 @@ class Observer:
         self.watch(is_steady, "writes return")
 
     def wait_for_complaint(self) -> None:
+        """A hibernated source is never ready, so its status is no evidence of a fault in its standby."""
         deadline = time.time() + 2 * STATUS_LAG
+        clusters = self.scene.awake() or self.scene.clusters
 
         def complains() -> bool:
-            if problems := [line for cluster in self.scene.clusters for line in _problems(cluster)]:
+            if problems := [line for cluster in clusters for line in _problems(cluster)]:
                 self.scene.note(f"the status says: {problems}")
             elif time.time() > deadline:
                 raise FalseStatus("the status does not show the fault")

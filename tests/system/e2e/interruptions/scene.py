@@ -64,6 +64,10 @@ class Scene:
     def standby(self) -> Cluster:
         return self.clusters[1]
 
+    def awake(self) -> list[Cluster]:
+        """Return the clusters that are not hibernated, as the source of a promoted standby is."""
+        return [cluster for cluster in self.clusters if not cluster.resource["spec"].get("hibernated")]
+
     def note(self, event: str) -> None:
         """Record an event for the report of a failure."""
         self.diary.append(f"{time.strftime('%T')} {event}")
@@ -112,7 +116,7 @@ class Scene:
     def wait_sound(self) -> None:
         """Wait until no operation runs, and the cluster that accepts writes has all its replicas and a backup."""
         eventually(lambda: not self.unfinished(), "all operations have ended")
-        for cluster in self.clusters:
+        for cluster in self.awake():
             cluster.wait_settled(members=cluster.resource["spec"]["numberOfInstances"])
         writing = self.writing()
         eventually(writing.synchronous, f"{writing.name} has a synchronous replica")
