@@ -24,7 +24,7 @@ from pgherd_instance.jobs.log_shipping import settings as log_settings
 from pgherd_instance.postgres import extended_installation, older_server, postmaster, wal_placement
 from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.supervisor import certificates, contract_files, pause
+from pgherd_instance.supervisor import certificates, contract_files, pause, stored_role
 from pgherd_instance.system import imports, patroni_version, reexec, user, volume_lock
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs.sort_order import OLD_LOCALES
@@ -122,6 +122,8 @@ def main(_: Sequence[str]) -> NoReturn:
     observed = ask_the_store(environment, observed)
     configured = configure(environment, observed)
     is_standby = bool(archive_settings.standby_cluster(environment, ""))
+    if is_standby:
+        stored_role.check_standby_start(environment)
     older_server.check_start(Path(configured.bin_dir), VolumeLayout(paths.data), in_standby_cluster=is_standby)
     if is_standby or environment.variables.get(OLD_LOCALES) == "true":
         VolumeLayout(paths.data).doubt_indexes()  # another image has written them

@@ -1,0 +1,24 @@
+"""Only a cached configuration without a source would make Patroni ignore ``spec.standby``."""
+
+from __future__ import annotations
+
+import pytest
+
+from pgherd_instance.supervisor import pause, stored_role
+
+
+@pytest.mark.parametrize(
+    ("cached", "is_writable"),
+    [
+        ('{"ttl": 30}', True),
+        ('{"ttl": 30, "standby_cluster": {"host": "acid-b"}}', False),
+        (None, False),
+        ("{}", False),
+        ("{", False),
+        ("[1]", False),
+    ],
+)
+def test_the_role_on_a_volume(tmp_path, cached, is_writable):
+    if cached is not None:
+        (tmp_path / pause.COPY).write_text(cached)
+    assert stored_role.is_of_writable_cluster(tmp_path) is is_writable
