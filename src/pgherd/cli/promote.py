@@ -143,6 +143,7 @@ async def demote(invocation: Invocation, name: str, source: str, *, force: bool,
     """Write ``source`` into ``spec.standby``, and wait until the cluster follows it."""
     async with invocation.session() as session:
         edit = _source_edit(session, await find(session, name), source)
+        _require_awake(edit)
         edit.announce(output.warn)
         loss = " Data that the new source does not have will be lost." if force else ""
         confirm(
@@ -179,6 +180,8 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             raise PgherdError(harm)
         demotion = _source_edit(session, await find(session, name), other)
         promotion = _source_edit(session, await find(session, other), None)
+        _require_awake(demotion)
+        _require_awake(promotion)
         move = slot_move(demotion.seen, promotion.seen)
         if move is not None:
             demotion = replace(demotion, patch={**demotion.patch, **move.record})
@@ -208,6 +211,16 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
                 output.say(f"{name} uses the slot {move.new} of {other}{drop}")
         await tell_tenants(invocation, session, other, name)
         output.say(f"to switch back: pgherd switchover {other} --to-cluster {name}")
+
+
+def _require_awake(edit: ManifestEdit) -> None:
+    """Raise PgherdError for a hibernated cluster. The command would wait for a role that no member can take."""
+    if edit.seen["spec"].get("hibernated") is True:
+        wake = f"pgherd wake {edit.name} -n {edit.session.namespace}"
+        raise PgherdError(
+            f"{edit.name} is hibernated, so it cannot change its role. To fix: if its standby was promoted meanwhile, "
+            f"recreate it as a standby. Otherwise run {wake}, and repeat this command"
+        )
 
 
 def _other_data(name: str, other: str, members: Members) -> str:
