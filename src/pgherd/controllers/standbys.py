@@ -32,7 +32,7 @@ class Standbys:
         """Yield the standbys for which a change of this cluster's objects matters."""
         for standby, saw_position in self._by_source.get(source, {}).items():
             resource = caches.get(POSTGRESQLS, *source)
-            if saw_position or (resource is not None and resource.is_hibernated):
+            if saw_position or (resource is not None and (resource.is_hibernated or resource.asks_for_no_members)):
                 yield standby
 
     def evict(self, key: Key) -> None:

@@ -31,7 +31,7 @@ from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.refusals import Refusals
 from pgherd.facts.replication import Replication
 from pgherd.facts.secret_owner import Recipient
-from pgherd.facts.source import Server, Source, SourceCluster
+from pgherd.facts.source import Follower, Server, Source, SourceCluster
 from pgherd.facts.store import Store, recorded_store
 from pgherd.facts.teams import Teams
 from pgherd.facts.temporary_clone import is_temporary_clone
@@ -73,6 +73,7 @@ class Observed:
     ``image_volumes``: true if all nodes are new enough to mount images as volumes.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     right to write may move. ``servers``: member → what its PostgreSQL has answered at that time.
+    ``followers``: its standby clusters; read only for a stopped primary with ``spec.standby``.
     ``account_role``: the IAM role of the pods' account; None if the account was not read.
     ``gates``: the pooler gates that have reported their settings.
     ``trials``: what a server has said about new parameters and access rules.
@@ -107,6 +108,7 @@ class Observed:
     teams: Teams = field(default_factory=Teams)
     logins: tuple[PendingLogin, ...] = ()
     source_cluster: SourceCluster = field(default_factory=SourceCluster)
+    followers: tuple[Follower, ...] = ()
     source: Source = NOT_ASKED
     servers: Mapping[str, Server] = field(default_factory=dict)
     unread: Mapping[str, str] = field(default_factory=dict)
@@ -131,6 +133,13 @@ class Observed:
     def known_state(self) -> PatroniState:
         """:attr:`patroni_state`, or an empty one if it is unknown. It cannot prove that something is absent."""
         return PatroniState() if isinstance(self.patroni_state, Unknown) else self.patroni_state
+
+    @property
+    def is_stopped_primary(self) -> bool:
+        """True if the StatefulSet has no replicas, and Patroni's stored configuration would start it as writable."""
+        stored, statefulset = self.known_state.configuration, self.statefulset
+        is_stopped = statefulset is not None and not statefulset.spec.replicas
+        return is_stopped and not isinstance(stored, Unknown) and not stored.get("standby_cluster")
 
     @property
     def dynamic(self) -> Configuration:

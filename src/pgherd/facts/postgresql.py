@@ -52,8 +52,16 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
     @property
     def is_hibernated(self) -> bool:
         """True if ``spec.hibernated`` is set, even in a manifest that is invalid otherwise."""
-        spec = msgspec.json.decode(self.spec)
-        return isinstance(spec, dict) and spec.get("hibernated") is True
+        return self._field("hibernated") is True
+
+    @property
+    def asks_for_no_members(self) -> bool:
+        """True if ``spec.numberOfInstances`` is 0. The operator's ``min_instances`` may overrule that."""
+        return self._field("numberOfInstances") == 0
+
+    @property
+    def has_standby_section(self) -> bool:
+        return self._field("standby") is not None
 
     @property
     def loses_conditions(self) -> bool:
@@ -80,6 +88,10 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
         status = msgspec.json.decode(self.status)
         conditions = status.get("conditions") or () if isinstance(status, dict) else ()
         return next((entry for entry in conditions if entry.get("type") == kind), None)
+
+    def _field(self, name: str) -> object:
+        spec = msgspec.json.decode(self.spec)
+        return spec.get(name) if isinstance(spec, dict) else None
 
     def _since(self, condition: str, word: str) -> datetime | None:
         entry = self.condition(condition)

@@ -1,9 +1,10 @@
-"""Observed state of a standby cluster's source."""
+"""Observed state of a standby cluster's source, and of a source's standby clusters."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from enum import Enum, auto
 
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.key import Key
@@ -20,7 +21,8 @@ class SourceCluster:
     Secret with its password, of a source in the same namespace. ``clone_secret``: name of the Secret with which a clone
     reads its source, where the name template does not give it. ``key`` and ``uid``: of its manifest.
     ``running_member``: one of its pods that runs on a reachable node. ``hibernated_at``: its last WAL position, if it
-    is hibernated, or has had no leader since. ``follows``: the UID of its own source, if it is a standby cluster.
+    is hibernated or scaled to zero, or has had no leader since its hibernation. ``is_scaled_to_zero``: only
+    ``numberOfInstances`` keeps it stopped. ``is_waking``: it was stopped, and its manifest asks for members again.
     """
 
     name: str = ""
@@ -31,7 +33,26 @@ class SourceCluster:
     running_member: str = ""
     key: Key = field(default_factory=lambda: Key("", ""))
     hibernated_at: LeaderPosition | None = None
-    follows: str = ""
+    is_scaled_to_zero: bool = False
+    is_waking: bool = False
+
+
+class Promotion(Enum):
+    """How near a standby cluster is to a promotion that its source has not agreed to."""
+
+    HELD = auto()
+    """It is not requested, or the standby has recorded a sign of life since the request."""
+    POSSIBLE = auto()
+    DONE = auto()
+
+
+@dataclass(frozen=True)
+class Follower:
+    """A standby cluster of the observed cluster, or a previous one. ``uid`` is that of its manifest."""
+
+    name: str
+    uid: str
+    promotion: Promotion
 
 
 @dataclass(frozen=True)

@@ -48,6 +48,7 @@ from pgherd.lanes import computed
 from pgherd.observe.backup_key import secret_without_key
 from pgherd.observe.certificate_trial import tls_files
 from pgherd.observe.children import read_children
+from pgherd.observe.followers import followers
 from pgherd.observe.instances import instances
 from pgherd.observe.logins import pending_logins
 from pgherd.observe.manifest import read_manifest
@@ -139,6 +140,7 @@ class Observer:
             patroni=patroni,
             gates=gates,
             source_cluster=source,
+            followers=tuple(followers(self.caches, observed, source)),
             instances=found,
             zones=member_zones(pods, self.caches.nodes()),
             surroundings={

@@ -84,6 +84,8 @@ def _without_answer(observed: Observed, error: PgherdError | None) -> Unknown:
         return Alive(reason)
     if member := observed.source_cluster.running_member:
         return Alive(f"its pod {member} runs, but {reason}")
+    if observed.source_cluster.is_waking:
+        return Alive("its manifest starts it again")
     if leader is None or leader.status is None:
         return Unknown("the leader does not say whether WAL still arrives")
     if leader.status.streams:

@@ -67,35 +67,36 @@ def _managed(caches: Caches, key: Key) -> SourceCluster:
         return SourceCluster()
     pods = (pod for pod in caches.children(PODS, key) if pod.metadata.name.rpartition("-")[0] == key.name)
     members = instances(pods, NOT_ASKED, "", lost(caches.nodes()))
-    is_hibernated = resource.is_hibernated
-    # The last pod of a hibernation publishes its position only as it ends.
-    running = (one.name for one in members if one.running and not one.lost and (is_hibernated or not one.terminating))
-    state = _state(caches, key)
+    has_no_replicas, is_marked = _has_no_replicas(caches, key), _is_marked_as_stopped(caches, key)
+    is_scaled_to_zero = resource.asks_for_no_members and has_no_replicas and not resource.is_hibernated
+    stops = resource.is_hibernated or is_scaled_to_zero
+    # The last pod publishes its position only as it ends.
+    running = (one.name for one in members if one.running and not one.lost and (stops or not one.terminating))
     return SourceCluster(
         key=key,
         uid=resource.metadata.uid,
         running_member=next(running, ""),
-        hibernated_at=state.position if is_hibernated or _is_waking(caches, key) else None,
-        follows=_followed_cluster(state),
+        hibernated_at=cached_state(caches, key).position if stops or is_marked else None,
+        is_scaled_to_zero=is_scaled_to_zero,
+        is_waking=(has_no_replicas or is_marked) and not stops and not resource.metadata.deleting,
     )
 
 
-def _is_waking(caches: Caches, key: Key) -> bool:
+def _has_no_replicas(caches: Caches, key: Key) -> bool:
+    statefulset = _cached(caches, STATEFUL_SETS, key).get(key.name)
+    return statefulset is not None and not statefulset.spec.replicas
+
+
+def _is_marked_as_stopped(caches: Caches, key: Key) -> bool:
     """True from the end of a hibernation until the cluster has a leader. It may be silent for all that time."""
     return MemberVolumes(key.name, _cached(caches, CLAIMS, key)).first_to_start().is_newest
 
 
-def _state(caches: Caches, key: Key) -> PatroniState:
+def cached_state(caches: Caches, key: Key) -> PatroniState:
+    """Return what Patroni has stored for another cluster; empty if that cannot be read."""
     children = {kind.kind: _cached(caches, kind, key) for kind in (STATEFUL_SETS, *STATE_RESOURCES)}
     state = read_patroni_state(key.name, children)
     return PatroniState() if isinstance(state, Unknown) else state
-
-
-def _followed_cluster(state: PatroniState) -> str:
-    if isinstance(state.configuration, Unknown) or not state.configuration.get(SECTION):
-        return ""
-    record = record_in(state.configuration)
-    return record.partner if record is not None else ""
 
 
 def _cached(caches: Caches, kind: Resource[Any], key: Key) -> dict[str, Any]:

@@ -2,7 +2,7 @@
 
 Such a source is silent, but not lost: its commits are on its volumes, and waking it delivers them. The operator knows
 this only of a source that it manages. It copies the source's position to the standby's manifest, where that outlives
-a deletion of the source.
+a deletion of the source. A source with ``numberOfInstances: 0`` counts as hibernated.
 
 Invariant: the hold lasts until the woken source shows that it runs.
 """
@@ -55,11 +55,12 @@ def lacks_hibernated_wal(observed: Observed) -> str:
     position, name = source.hibernated_at or _stored(observed), source.key.name or "its source"
     if position is None or leader is None or requested_stop(observed):
         return ""
+    stopped = "scaled to zero" if source.is_scaled_to_zero else "hibernated"
     if position.lacks_end:
-        cause = f"{name} was hibernated, but its primary has not recorded where its commits end"
+        cause = f"{name} was {stopped}, but its primary has not recorded where its commits end"
         return f"{cause}, so {leader.name} may lack some. {_fix(observed)}"
     if (leader.position or 0) < position.lsn:
-        cause = f"{name} was hibernated with WAL up to {position}, which {leader.name} has not received"
+        cause = f"{name} was {stopped} with WAL up to {position}, which {leader.name} has not received"
         return f"{cause}. {_fix(observed)}"
     return ""
 
@@ -101,7 +102,8 @@ def _fix(observed: Observed) -> str:
     service, dot, place = observed.source_cluster.name.partition(".")
     # The replicas stop before the primary's last commits.
     follow = f" and pgherd set {own} standby.standby_host={name}{dot}{place}" if service != name else ""
+    start = f"scale {name} 1" if observed.source_cluster.is_scaled_to_zero else f"wake {name}"
     return (
-        f"To fix: pgherd wake {name} -n {namespace}{follow}, wait until {own} streams from its primary, hibernate "
+        f"To fix: pgherd {start} -n {namespace}{follow}, wait until {own} streams from its primary, hibernate "
         f"{name} again, and run pgherd promote {own}; with --force, that command accepts the loss"
     )

@@ -59,26 +59,6 @@ def needs_source_archive(observed: Observed, context: Context) -> bool:
     return bool(section.get("restore_command")) and SECTION in dropped_keys(observed, context).settings
 
 
-def why_not_wake(observed: Observed, context: Context) -> str:
-    """Return why a cluster that was scaled to zero would start as a second writer; empty if it would not.
-
-    Patroni starts in its stored role, and the operator can change that only afterwards. That is safe only if the
-    source is known to be a standby of this cluster.
-    """
-    stored, statefulset = observed.known_state.configuration, observed.statefulset
-    if statefulset is None or observed.resource is None or context.postgresql.spec.standby is None:
-        return ""
-    if isinstance(stored, Unknown) or stored.get(SECTION):
-        return ""
-    if observed.source_cluster.follows == observed.resource.metadata.uid:
-        return ""
-    return (
-        "this cluster stopped as a primary, so it would accept writes despite spec.standby. To fix: if another cluster "
-        "has taken over and has every row, delete this one with its volumes, and recreate it as a standby. Otherwise "
-        "remove spec.standby, which starts it as a writable cluster"
-    )
-
-
 def source_address(observed: Observed, context: Context) -> SourceAddress | None:
     """Return the server that the cluster is to follow, follows or has followed; None if there is none."""
     dynamic, change = observed.dynamic, role_change(observed, context)

@@ -15,8 +15,9 @@ from pgherd.plan.apply import difference, is_foreign, refuse_other_program, taki
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
-from pgherd.plan.leadership.pair import needs_source_archive, why_not_wake
+from pgherd.plan.leadership.pair import needs_source_archive
 from pgherd.plan.members.scaling import Scale
+from pgherd.plan.members.stopped_primary import second_writer_hold
 from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.members.zalando_statefulset import statefulset_differences
 from pgherd.plan.plan import Blocked
@@ -25,7 +26,7 @@ from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
 from pgherd.plan.volumes.consumers import plan_consumers
 from pgherd.plan.volumes.last_leader import plan_hibernation_mark
 from pgherd.plan.volumes.stale_state import plan_stale_state
-from pgherd.plan.volumes.start_order import why_not_start
+from pgherd.plan.volumes.start_order import START, why_not_start
 
 RECHECK = 5.0
 RECHECK_MISSING = 10.0
@@ -52,8 +53,8 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
         yield from first
         return
     is_stopped = current is None or not current.spec.replicas
-    if is_stopped and manifest["spec"]["replicas"] and (reason := _start_refusal(cluster)):
-        yield Blocked("the start of the members", reason, alarm=True)
+    if is_stopped and manifest["spec"]["replicas"] and (refusal := _start_refusal(cluster)):
+        yield refusal
         return
     yield from plan_consumers(cluster)
     yield from plan_hibernation_mark(cluster, scale.replicas)
@@ -65,8 +66,9 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
     yield from scale.items
 
 
-def _start_refusal(cluster: Cluster) -> str:
-    return why_not_start(cluster) or why_not_wake(cluster.observed, cluster.context)
+def _start_refusal(cluster: Cluster) -> Blocked | None:
+    reason = why_not_start(cluster)
+    return Blocked(START, reason, alarm=True) if reason else second_writer_hold(cluster)
 
 
 def _not_yet(cluster: Cluster) -> Blocked | None:

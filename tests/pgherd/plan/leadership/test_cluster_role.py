@@ -9,8 +9,7 @@ import pytest
 
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.observed import NOT_ASKED
-from pgherd.facts.patroni_state import NO_CONFIGURATION, PatroniState
-from pgherd.facts.source import Alive, Server, Silent, Source, SourceCluster, SourceServer
+from pgherd.facts.source import Alive, Server, Silent, Source, SourceServer
 from pgherd.forecast.forecast import forecast
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.pair import poll_interval
@@ -21,7 +20,7 @@ from pgjobs.replication import TAG, Cause, Mode, Stage
 from pgjobs.writer import ZERO, Position, Record, as_patch, record_in, version
 from tests.pgherd.plan.leadership.pairs import CONFIRMED, HERE, OWN, answering
 from tests.pgherd.plan.statuses import conditions
-from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, STANDBY_LEADER, One, effects, lines, make_cluster, seeing
+from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, STANDBY_LEADER, One, effects, lines, make_cluster
 from tests.support.kube.operation_objects import operation
 
 CONCERN = "role of the cluster"
@@ -280,23 +279,3 @@ def test_the_status_says_that_neither_cluster_writes_after_the_first_edit(holder
     dynamic = FOLLOWS | as_patch(Record(OWN, 1, holder, HERE.end))
     ready = conditions(STANDBY_LEADER, REPLICA, spec=STANDBY, dynamic=dynamic)["Ready"]
     assert ("neither accepts writes until one of them loses spec.standby" in ready) is is_said
-
-
-@pytest.mark.parametrize("stopped", [{"hibernated": True}, {"numberOfInstances": 0}])
-@pytest.mark.parametrize(
-    ("stored", "source", "starts"),
-    [
-        pytest.param({"ttl": 30}, SourceCluster(uid="other"), False, id="the source was promoted"),
-        pytest.param({"ttl": 30}, SourceCluster(), False, id="the source is elsewhere"),
-        pytest.param({"ttl": 30}, SourceCluster(uid="other", follows="third"), False, id="it follows a third cluster"),
-        pytest.param({"ttl": 30}, SourceCluster(uid="other", follows=OWN), True, id="it follows this cluster"),
-        pytest.param({SECTION: {"host": "acid-b"}}, SourceCluster(), True, id="it stopped as a standby"),
-        pytest.param(NO_CONFIGURATION, SourceCluster(), True, id="it has never started"),
-    ],
-)
-def test_a_stopped_primary_does_not_start_as_a_second_writer(stopped, stored, source, starts):
-    spec = {"numberOfInstances": 1, "standby": {"standby_host": "acid-b"}}
-    cluster = make_cluster([], spec=spec, was=spec | stopped)
-    made = plan_cluster(seeing(cluster, patroni_state=PatroniState(configuration=stored), source_cluster=source))
-    assert bool(effects(made, "pods")) == starts
-    assert any(one.alarm and "despite spec.standby" in one.because for one in made.blocked) != starts

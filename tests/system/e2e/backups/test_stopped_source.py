@@ -11,7 +11,7 @@ from pgjobs.writer import format_lsn
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.servers.etcd_server import Etcd, etcd_server
-from tests.system.e2e.commands import command, done
+from tests.system.e2e.commands import command, done, pgherd
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-stopped-source")]
 
@@ -194,6 +194,10 @@ def test_a_replaced_source_does_not_wake_as_a_second_writer(machine: Platform, s
     eventually(lambda: has_reached(standby, end), "the standby has every commit")
     command(machine, "promote", standby.name)
 
+    refused = pgherd(machine, "demote", source.name, "--follow", standby.name, "--force", "--yes")
+    assert "is hibernated, so it cannot change its role" in " ".join(refused.stderr.split())
+    assert "standby" not in source.resource["spec"]
+
     machine.api.merge(source.path, {"spec": {"standby": {"standby_host": standby.name}}})
     printed = command(machine, "wake", source.name)
     cause = "would accept writes despite spec.standby"
@@ -213,6 +217,7 @@ def test_a_source_wakes_to_hand_over_to_its_standby(machine: Platform) -> None:
         hibernate(machine, source)
 
     machine.api.merge(source.path, {"spec": {"standby": {"standby_host": standby.name}}})
+    assert "held back" not in done(machine, "wake", source.name, "--dry-run")
     command(machine, "wake", source.name)
     eventually(source.pods, "the source starts")
     machine.api.merge(standby.path, {"spec": {"standby": None}})
@@ -220,3 +225,89 @@ def test_a_source_wakes_to_hand_over_to_its_standby(machine: Platform) -> None:
 
     assert eventually(lambda: source.ask("SELECT pg_is_in_recovery()"), "the source follows")
     assert missing_rows(standby, writer) == set()
+
+
+def test_a_wake_and_a_promotion_that_arrive_together_become_a_switch(machine: Platform, store: str) -> None:
+    source, standby = source_and_standby(machine, f"acid-raced-{store}", members=1)
+    with Writer(source) as writer:
+        writer.progress()
+        end = hibernate(machine, source)
+        eventually(lambda: has_reached(standby, end), "the standby has every commit")
+
+        machine.operator.kill()
+        confirmed = {SOURCE_IS_GONE: "as by pgherd promote"}
+        machine.api.merge(standby.path, {"metadata": {"annotations": confirmed}, "spec": {"standby": None}})
+        machine.api.merge(source.path, {"spec": {"hibernated": False, "standby": {"standby_host": standby.name}}})
+        machine.operator.start()
+
+        eventually(lambda: standby.ask("SELECT NOT pg_is_in_recovery()"), "the standby takes over")
+        assert eventually(lambda: [source.ask("SELECT pg_is_in_recovery()")], "the source answers") == [True]
+    assert missing_rows(standby, writer) == set()
+
+
+def test_a_source_does_not_wake_beside_another_standby_that_was_promoted(machine: Platform) -> None:
+    source, promoted = source_and_standby(machine, "acid-forked", members=1)
+    waiting = Cluster(machine.api, "acid-forked-c").create(numberOfInstances=1, standby={"standby_host": source.name})
+    waiting.wait_settled(members=1)
+    end = hibernate(machine, source)
+    eventually(lambda: has_reached(promoted, end), "the standby has every commit")
+    command(machine, "promote", promoted.name)
+
+    machine.api.merge(source.path, {"spec": {"hibernated": False, "standby": {"standby_host": waiting.name}}})
+
+    cause = f"{promoted.name} was promoted"
+    eventually(lambda: source.pods() or cause in source.condition("Progressing").get("message", ""), "it is decided")
+    assert not source.pods()
+
+
+def test_a_source_that_is_scaled_to_zero_holds_the_promotion_back(machine: Platform) -> None:
+    source, standby = source_and_standby(machine, "acid-zero", members=1)
+    with Writer(source) as writer:
+        command(machine, "hibernate", standby.name)
+        eventually(lambda: not standby.pods(), "the standby stops")
+        writer.progress()
+        source.change(numberOfInstances=0)
+        eventually(lambda: not source.pods(), "the source stops")
+    command(machine, "wake", standby.name)
+    eventually(lambda: standby.condition("Ready").get("status") == "True", "the standby has a leader")
+
+    request_promotion_in_vain(standby, f"has not received. To fix: pgherd scale {source.name} 1 -n ")
+    command(machine, "scale", source.name, "1")
+    eventually(lambda: standby.ask("SELECT status FROM pg_stat_wal_receiver") == "streaming", "the standby streams")
+    hibernate(machine, source)
+    command(machine, "promote", standby.name)
+
+    assert missing_rows(standby, writer) == set()
+
+
+def test_the_kept_volume_of_a_source_does_not_start_in_a_standby(machine: Platform) -> None:
+    machine.configure(kubernetes={"enable_persistent_volume_claim_deletion": False, "enable_finalizers": True})
+    source, standby = source_and_standby(machine, "acid-kept", members=1)
+    end = hibernate(machine, source)
+    eventually(lambda: has_reached(standby, end), "the standby has every commit")
+    command(machine, "promote", standby.name)
+
+    def recreate(*, with_claim: bool) -> None:
+        machine.api.call("DELETE", source.path)
+        eventually(lambda: machine.api.find(source.path) is None, "the source is deleted")
+        if not with_claim:
+            claim = f"{machine.core}/persistentvolumeclaims/pgdata-{source.name}-0"
+            machine.api.call("DELETE", claim)
+            eventually(lambda: machine.api.find(claim) is None, "its claim is deleted")
+        source.create(numberOfInstances=1, standby={"standby_host": standby.name})
+
+    def is_refused() -> bool:
+        return "the volume is that of a writable cluster" in str(source.resource.get("status"))
+
+    recreate(with_claim=True)
+    eventually(lambda: is_refused() or source.primary(), "it is decided")
+    assert not source.primary()
+
+    source.change(standby=None)
+    assert eventually(lambda: source.ask("SELECT NOT pg_is_in_recovery()"), "the second cure starts it")
+
+    recreate(with_claim=False)
+    source.wait_settled(members=1)
+    recreate(with_claim=True)
+    source.wait_settled(members=1)
+    assert source.ask("SELECT pg_is_in_recovery()"), "a standby's own volume starts"
