@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from pgherd.facts.minor_versions import data_writer, older_members
 from pgherd.facts.observed import Observed
 from pgherd.facts.replication_reports import replication_fault, timestamp
-from pgherd.facts.source import Alive, Silent, SourceServer
+from pgherd.facts.source import Alive, Silent, SourceCluster, SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import maximum_lag
@@ -236,8 +236,14 @@ def _of_standby(cluster: Cluster, action: Action, record: Record) -> str:
     if isinstance(source, Silent) and record.silent_since is not None:
         since, until = timestamp(record.silent_since), timestamp(record.silent_since + SILENCE)
         return f"{name} is silent since {since}, and counts as lost at {until}. If it is gone, run pgherd promote {own}"
-    fix = "To fix: repair its login or its leader, or stop it; " if isinstance(source, Alive) else ""
+    fix = f"To fix: {_cure_of_alive(observed.source_cluster)}; " if isinstance(source, Alive) else ""
     return f"{name} may still accept writes ({source.reason}). {fix}{anyway}"
+
+
+def _cure_of_alive(source: SourceCluster) -> str:
+    if source.is_waking:
+        return f"if it cannot start, run pgherd hibernate {source.key.name} -n {source.key.namespace}"
+    return "repair its login or its leader, or stop it"
 
 
 def _misses_wal(observed: Observed) -> bool:

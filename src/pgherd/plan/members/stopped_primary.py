@@ -30,7 +30,10 @@ def second_writer_hold(cluster: Cluster) -> Blocked | None:
         return None
     names = {one.promotion: one.name for one in observed.followers}
     if promoted := names.get(Promotion.DONE):
-        cure = f"if {promoted} has every row, {_RECREATE}. Otherwise hibernate {promoted}, and then remove spec.standby"
+        cure = (
+            f"if {promoted} has every row, {_RECREATE}. To use this cluster instead, save the rows that only "
+            f"{promoted} has. Then hibernate {promoted}, wait until its last pod is gone, and remove spec.standby"
+        )
         return Blocked(START, f"{_WOULD_WRITE}, and {promoted} was promoted. To fix: {cure}", alarm=True)
     if all(one.uid != observed.source_cluster.uid for one in observed.followers):
         cure = f"if another cluster has taken over and has every row, {_RECREATE}. If none has, remove spec.standby"

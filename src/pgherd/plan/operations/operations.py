@@ -165,7 +165,7 @@ def _next(cluster: Cluster, operation: PostgresOperation, find_obstacle: FindObs
     if planner is None:
         return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(PLANNERS)}")
     obstacle = None if operation.is_running else _not_startable(cluster, operation)
-    progress = obstacle or _naming_hibernation(cluster, planner(cluster, operation))
+    progress = obstacle or _naming_stop(cluster, planner(cluster, operation))
     if reason := next(filter(None, map(find_obstacle, progress.act)), ""):
         progress = running(reason) if operation.is_running else pending(reason)
     progress = apply_stage(cluster, operation, progress)
@@ -178,10 +178,16 @@ def _next(cluster: Cluster, operation: PostgresOperation, find_obstacle: FindObs
     return failed(f"it could not begin within {spec.starting_deadline_seconds} s: {cause}")
 
 
-def _naming_hibernation(cluster: Cluster, progress: Progress) -> Progress:
+def _naming_stop(cluster: Cluster, progress: Progress) -> Progress:
     """Give the cause if an operation waits for members that no pod will bring back."""
-    if progress.phase is Phase.PENDING and cluster.postgresql.spec.hibernated and not cluster.observed.instances:
-        return replace(progress, message=f"the cluster is hibernated. To fix: pgherd wake {cluster.observed.key.name}")
+    observed, spec = cluster.observed, cluster.postgresql.spec
+    if progress.phase is not Phase.PENDING or observed.instances:
+        return progress
+    if spec.hibernated:
+        return replace(progress, message=f"the cluster is hibernated. To fix: pgherd wake {observed.key.name}")
+    if spec.standby is not None and observed.is_stopped_primary:
+        cause = "no member runs, because the cluster stopped as a primary and has spec.standby"
+        return replace(progress, message=f"{cause}. To fix: see pgherd status {observed.key.name}")
     return progress
 
 

@@ -9,13 +9,13 @@ import pytest
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.key import Key
 from pgherd.facts.patroni_state import LeaderPosition
-from pgherd.facts.source import Silent, SourceCluster
+from pgherd.facts.source import Alive, Silent, SourceCluster
 from pgherd.plan.leadership.hibernated_source import StoreSourcePosition
 from pgherd.plan.planner import plan_cluster
 from pgjobs.keys import SOURCE_HIBERNATED_AT
 from pgjobs.writer import Record, as_patch
 from tests.pgherd.plan.leadership.pairs import CONFIRMED, OWN, answering
-from tests.pgherd.plan.worlds import LEADER, STANDBY_LEADER, effects, make_cluster
+from tests.pgherd.plan.worlds import LEADER, STANDBY_LEADER, effects, make_cluster, seeing
 
 PROMOTE = "promote the standby cluster"
 WITHOUT_STREAM = STANDBY_LEADER.but(state="running")
@@ -55,6 +55,16 @@ def test_a_source_that_has_not_recorded_its_end_holds_the_promotion_back():
     (held,) = (one for one in promotion(LeaderPosition(999, lacks_end=True)).blocked if one.what == "the promotion")
     assert held.needs_user
     assert "has not recorded where its commits end, so acid-demo-0 may lack some. To fix: pgherd wake" in held.because
+
+
+def test_a_source_that_wakes_holds_the_promotion_back():
+    dynamic = {SECTION: {"host": "acid-source"}} | as_patch(Record(OWN, asks=True))
+    was = {"standby": {"standby_host": "acid-source"}}
+    cluster = make_cluster([WITHOUT_STREAM], spec={}, was=was, dynamic=dynamic, metadata=CONFIRMED)
+    source = SourceCluster(name="acid-source", key=Key("far", "acid-source"), is_waking=True)
+    made = plan_cluster(answering(seeing(cluster, source_cluster=source), Alive("its manifest starts it again")))
+    assert PROMOTE not in effects(made)
+    assert any("if it cannot start, run pgherd hibernate acid-source -n far;" in one.because for one in made.blocked)
 
 
 def test_a_standby_of_the_replicas_is_told_to_follow_the_primary():

@@ -50,7 +50,7 @@ def test_it_starts(stopped, stored, followers):
     [
         ((), "despite spec.standby. To fix: if another cluster", True),
         ((other(Promotion.HELD),), "despite spec.standby. To fix: if another cluster", True),
-        ((named(Promotion.DONE),), "and acid-b was promoted", True),
+        ((named(Promotion.DONE),), "hibernate acid-b, wait until its last pod is gone", True),
         ((named(Promotion.HELD), other(Promotion.DONE)), "and acid-c was promoted", True),
         ((named(Promotion.POSSIBLE),), "acid-b is to be promoted", False),
         ((named(Promotion.HELD), other(Promotion.POSSIBLE)), "acid-c is to be promoted", False),
