@@ -136,9 +136,10 @@ class Observed:
 
     @property
     def is_stopped_primary(self) -> bool:
-        """True if the StatefulSet has no replicas, and Patroni's stored configuration would start it as writable."""
+        """True if no member is meant to run yet, and Patroni's stored configuration would start it as writable."""
         stored, statefulset = self.known_state.configuration, self.statefulset
-        is_stopped = statefulset is not None and not statefulset.spec.replicas
+        has_no_pods = all(pod.metadata.deleting for pod in self.pods)
+        is_stopped = has_no_pods if statefulset is None else not statefulset.spec.replicas
         return is_stopped and not isinstance(stored, Unknown) and not stored.get("standby_cluster")
 
     @property

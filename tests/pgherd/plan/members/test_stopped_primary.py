@@ -62,3 +62,12 @@ def test_it_does_not_start_as_a_second_writer(stopped, followers, cause, is_fina
     assert not effects(made, "pods")
     assert cause in held.because
     assert (held.alarm, held.seconds is None) == (is_final, is_final)
+
+
+def test_it_stays_stopped_without_its_statefulset(stopped):
+    spec = {"numberOfInstances": 1, "standby": {"standby_host": "acid-b"}}
+    cluster = make_cluster([], spec=spec, was=spec | stopped)
+    children = {**cluster.observed.children, "StatefulSet": {}}
+    made = plan_cluster(seeing(cluster, children=children, patroni_state=PatroniState(configuration=WRITABLE)))
+    assert not effects(made, "pods")
+    assert any(one.what == START and one.alarm for one in made.blocked)

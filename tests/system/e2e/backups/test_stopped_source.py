@@ -205,6 +205,12 @@ def test_a_replaced_source_does_not_wake_as_a_second_writer(machine: Platform, s
     assert not source.pods()
     assert cause in " ".join(printed.split())
 
+    statefulset = f"{machine.apps}/statefulsets/{source.name}"
+    machine.api.call("DELETE", statefulset)
+    eventually(lambda: machine.api.find(statefulset) is None or source.pods(), "the StatefulSet is deleted")
+    assert cause in " ".join(done(machine, "plan", source.name).split())
+    assert not source.pods()
+
     machine.api.merge(source.path, {"spec": {"standby": None}})
     source.wait_settled(members=2)
     assert not source.ask("SELECT pg_is_in_recovery()")
