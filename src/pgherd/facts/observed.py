@@ -73,7 +73,7 @@ class Observed:
     ``image_volumes``: true if all nodes are new enough to mount images as volumes.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     right to write may move. ``servers``: member → what its PostgreSQL has answered at that time.
-    ``followers``: its standby clusters; read only for a stopped primary with ``spec.standby``.
+    ``followers``: its standby clusters; read only for a stopped primary.
     ``account_role``: the IAM role of the pods' account; None if the account was not read.
     ``gates``: the pooler gates that have reported their settings.
     ``trials``: what a server has said about new parameters and access rules.

@@ -48,11 +48,15 @@ class Promotion(Enum):
 
 @dataclass(frozen=True)
 class Follower:
-    """A standby cluster of the observed cluster, or a previous one. ``uid`` is that of its manifest."""
+    """A standby cluster of the observed cluster, or a previous one. ``uid`` is that of its manifest.
+
+    ``is_stopping``: its manifest is hibernated, but it still has a member.
+    """
 
     name: str
     uid: str
     promotion: Promotion
+    is_stopping: bool = False
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ from pgherd.facts.source import Follower, Promotion, SourceCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.observe.source_cluster import cached_state
+from pgherd.observe.source_cluster import cached_state, member_pods
 from pgjobs.keys import SOURCE_IS_GONE
 from pgjobs.writer import Record, record_in
 
@@ -20,14 +20,20 @@ from pgjobs.writer import Record, record_in
 def followers(caches: Caches, observed: Observed, source: SourceCluster) -> Iterator[Follower]:
     """Yield the clusters that follow this one, or have left it without its agreement.
 
-    That reads the state of every cluster, so it is done only for a stopped primary whose ``source`` is among them.
+    Reading the state of every cluster is slow. Unless ``source`` is one of them, only those that stop are read.
     """
     own = observed.resource
-    if own is None or not source.uid or not observed.is_stopped_primary:
+    if own is None or not observed.is_stopped_primary or not caches.has(POSTGRESQLS):
+        return
+    if not source.uid and (own.is_hibernated or own.asks_for_no_members):
         return
     for other in caches.store(POSTGRESQLS):
         metadata = other.metadata
-        stored = cached_state(caches, Key(metadata.namespace, metadata.name)).configuration
+        key = Key(metadata.namespace, metadata.name)
+        is_stopping = other.is_hibernated and bool(member_pods(caches, key))
+        if not source.uid and not is_stopping:
+            continue
+        stored = cached_state(caches, key).configuration
         if isinstance(stored, Unknown):
             continue
         record = record_in(stored)
@@ -36,7 +42,7 @@ def followers(caches: Caches, observed: Observed, source: SourceCluster) -> Iter
         if stored.get(SECTION):
             yield Follower(metadata.name, metadata.uid, promotion_of(other, record))
         elif record.rival:
-            yield Follower(metadata.name, metadata.uid, Promotion.DONE)
+            yield Follower(metadata.name, metadata.uid, Promotion.DONE, is_stopping)
 
 
 def promotion_of(standby: PostgresqlResource, record: Record) -> Promotion:

@@ -21,6 +21,7 @@ from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.patroni_state import PatroniState
+from pgherd.facts.pods import Pod
 from pgherd.facts.services import Service
 from pgherd.facts.source import SourceCluster
 from pgherd.facts.unknown import Unknown
@@ -65,8 +66,7 @@ def _managed(caches: Caches, key: Key) -> SourceCluster:
     resource = caches.get(POSTGRESQLS, *key)
     if resource is None:
         return SourceCluster()
-    pods = (pod for pod in caches.children(PODS, key) if pod.metadata.name.rpartition("-")[0] == key.name)
-    members = instances(pods, NOT_ASKED, "", lost(caches.nodes()))
+    members = instances(member_pods(caches, key), NOT_ASKED, "", lost(caches.nodes()))
     has_no_replicas, is_marked = _has_no_replicas(caches, key), _is_marked_as_stopped(caches, key)
     is_scaled_to_zero = resource.asks_for_no_members and has_no_replicas and not resource.is_hibernated
     stops = resource.is_hibernated or is_scaled_to_zero
@@ -80,6 +80,11 @@ def _managed(caches: Caches, key: Key) -> SourceCluster:
         is_scaled_to_zero=is_scaled_to_zero,
         is_waking=(has_no_replicas or is_marked) and not stops and not resource.metadata.deleting,
     )
+
+
+def member_pods(caches: Caches, key: Key) -> list[Pod]:
+    """Return the pods of another cluster's members, without those of its poolers and jobs."""
+    return [pod for pod in caches.children(PODS, key) if pod.metadata.name.rpartition("-")[0] == key.name]
 
 
 def _has_no_replicas(caches: Caches, key: Key) -> bool:

@@ -7,6 +7,8 @@ Invariant: it does not start while one of its standbys could be promoted without
 a sign of life, and records that. The start waits for this record, because a promotion that was decided earlier shows
 only some time later.
 
+Without ``spec.standby``, the manifest asks for a writable cluster. It waits only while a promoted standby stops.
+
 Without Patroni's state, only the volume tells the role (:mod:`pgherd_instance.supervisor.stored_role`).
 """
 
@@ -26,13 +28,18 @@ _RECREATE = "delete this cluster and its volume claims, and recreate it as a sta
 def second_writer_hold(cluster: Cluster) -> Blocked | None:
     """Return why a cluster that has no members must not get any; None if it may."""
     observed = cluster.observed
-    if cluster.postgresql.spec.standby is None or not observed.is_stopped_primary:
+    if not observed.is_stopped_primary:
+        return None
+    if stopping := next((one.name for one in observed.followers if one.is_stopping), ""):
+        cause = f"{stopping} was promoted, and may accept writes until its hibernation is complete"
+        return Blocked(START, f"{cause}. If this lasts, see pgherd status {stopping}", RECHECK)
+    if cluster.postgresql.spec.standby is None:
         return None
     names = {one.promotion: one.name for one in observed.followers}
     if promoted := names.get(Promotion.DONE):
         cure = (
             f"if {promoted} has every row, {_RECREATE}. To use this cluster instead, save the rows that only "
-            f"{promoted} has. Then hibernate {promoted}, wait until its last pod is gone, and remove spec.standby"
+            f"{promoted} has. Then hibernate {promoted}, and remove spec.standby"
         )
         return Blocked(START, f"{_WOULD_WRITE}, and {promoted} was promoted. To fix: {cure}", alarm=True)
     if all(one.uid != observed.source_cluster.uid for one in observed.followers):

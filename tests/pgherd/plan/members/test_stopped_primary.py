@@ -50,7 +50,7 @@ def test_it_starts(stopped, stored, followers):
     [
         ((), "despite spec.standby. To fix: if another cluster", True),
         ((other(Promotion.HELD),), "despite spec.standby. To fix: if another cluster", True),
-        ((named(Promotion.DONE),), "hibernate acid-b, wait until its last pod is gone", True),
+        ((named(Promotion.DONE),), "and acid-b was promoted. To fix: if acid-b has every row", True),
         ((named(Promotion.HELD), other(Promotion.DONE)), "and acid-c was promoted", True),
         ((named(Promotion.POSSIBLE),), "acid-b is to be promoted", False),
         ((named(Promotion.HELD), other(Promotion.POSSIBLE)), "acid-c is to be promoted", False),
@@ -71,3 +71,13 @@ def test_it_stays_stopped_without_its_statefulset(stopped):
     made = plan_cluster(seeing(cluster, children=children, patroni_state=PatroniState(configuration=WRITABLE)))
     assert not effects(made, "pods")
     assert any(one.what == START and one.alarm for one in made.blocked)
+
+
+@pytest.mark.parametrize("is_stopping", [True, False])
+def test_a_writable_cluster_waits_while_its_promoted_standby_stops(stopped, is_stopping):
+    spec = {"numberOfInstances": 1}
+    cluster = make_cluster([], spec=spec, was=spec | stopped)
+    followers = (Follower("acid-b", "b", Promotion.DONE, is_stopping),)
+    made = plan_cluster(seeing(cluster, patroni_state=PatroniState(configuration=WRITABLE), followers=followers))
+    assert bool(effects(made, "pods")) != is_stopping
+    assert any("until its hibernation is complete" in one.because for one in made.blocked) == is_stopping

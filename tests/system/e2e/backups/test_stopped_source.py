@@ -317,3 +317,18 @@ def test_the_kept_volume_of_a_source_does_not_start_in_a_standby(machine: Platfo
     recreate(with_claim=True)
     source.wait_settled(members=1)
     assert source.ask("SELECT pg_is_in_recovery()"), "a standby's own volume starts"
+
+
+def test_a_source_starts_only_after_its_promoted_standby_has_stopped(machine: Platform) -> None:
+    source, standby = source_and_standby(machine, "acid-returned", members=1)
+    standby.change(numberOfInstances=2)
+    standby.wait_settled(members=2)
+    end = hibernate(machine, source)
+    eventually(lambda: has_reached(standby, end), "the standby has every commit")
+    command(machine, "promote", standby.name)
+
+    standby.change(hibernated=True)
+    source.change(hibernated=False)
+
+    eventually(source.pods, "the source starts")
+    assert not standby.pods()
