@@ -34,6 +34,15 @@ def given_up(annotations: Mapping[str, str]) -> list[str]:
     return annotations.get(FOLLOW_CONFIGURATION, "").replace(",", " ").split()
 
 
+class EarlierDefault(StrEnum):
+    """A default that an existing cluster keeps, because today's would restart it or cut its clients off."""
+
+    ASYNCHRONOUS = "asynchronous"
+    NO_CERTIFICATE = "no-certificate"
+    OPEN_DATABASES = "open-databases"
+    TRANSACTION_POOLING = "transaction-pooling"
+
+
 class KeptOption(msgspec.Struct, frozen=True, gc=False, rename="camel"):
     """The value that the objects had. It applies while the option is still ``instead_of``, as at the adoption."""
 
@@ -46,6 +55,8 @@ class Inheritance(msgspec.Struct, frozen=True, gc=False, rename="camel", omit_de
 
     ``is_recorded``
         the cluster was adopted with a record. It keeps its store and the kind of its password hashes.
+    ``defaults``
+        the earlier defaults that it keeps.
     ``options``
         by the path of the option.
     ``auth_host``, ``bootstrap_users``
@@ -59,6 +70,7 @@ class Inheritance(msgspec.Struct, frozen=True, gc=False, rename="camel", omit_de
     """
 
     is_recorded: bool = False
+    defaults: tuple[EarlierDefault, ...] = ()
     options: dict[str, KeptOption] = {}
     auth_host: str = ""
     bootstrap_users: dict[str, dict[str, str | list[str]]] = {}
@@ -67,6 +79,9 @@ class Inheritance(msgspec.Struct, frozen=True, gc=False, rename="camel", omit_de
     ignored_commands: dict[str, str] = {}
     pooler_has_auth_type: bool = False
     backup_image_without_user: str = ""
+
+    def keeps(self, default: EarlierDefault) -> bool:
+        return default in self.defaults
 
     @property
     def record(self) -> str:
