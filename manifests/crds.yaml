@@ -2371,7 +2371,7 @@ spec:
                     - quorum
                     description: A transaction is confirmed only after a replica has it; failover then loses no confirmed
                       transaction. With `quorum` any `synchronous_node_count` of the replicas may confirm it, so a slow one
-                      holds up no commit. With a Patroni before version 4 `quorum` means `true`.
+                      holds up no commit. With a Patroni before version 4 `quorum` means `true`. `false` replicates asynchronously.
                   synchronous_mode_strict:
                     type: boolean
                     description: 'With synchronous_mode: refuse writes while there is no synchronous replica.'
@@ -4394,8 +4394,8 @@ spec:
                 properties:
                   enable_patroni_failsafe_mode:
                     type: boolean
-                    description: Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. With etcd, unset
-                      means on.
+                    description: Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. If unset, an
+                      adopted cluster has it only with etcd.
                 description: Defaults of Patroni.
               enable_crd_validation:
                 type: boolean

@@ -348,8 +348,14 @@ TAKEN_OVER = _annotation(
     "pgherd.io/taken-over",
     "StatefulSet, master Service",
     _OPERATOR,
-    "Another operator created the cluster. The value is what the cluster keeps from it, as JSON, or `true`. Both "
-    "objects have it, since either may be replaced.",
+    "Another operator created the cluster. The value is what the cluster keeps from it, as JSON. Both objects have "
+    "it, since either may be replaced.",
+)
+INHERITANCE = _annotation(
+    "pgherd.io/inheritance",
+    "StatefulSet, master Service, claim",
+    _OPERATOR,
+    "The earlier defaults that the cluster keeps, as JSON. An adopted cluster has this only on its claims.",
 )
 JOB_POD_ENDED = _annotation(
     "pgherd.io/ended",

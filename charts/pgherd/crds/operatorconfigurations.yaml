@@ -1186,8 +1186,8 @@ spec:
                 properties:
                   enable_patroni_failsafe_mode:
                     type: boolean
-                    description: Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. With etcd, unset
-                      means on.
+                    description: Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. If unset, an
+                      adopted cluster has it only with etcd.
                 description: Defaults of Patroni.
               enable_crd_validation:
                 type: boolean

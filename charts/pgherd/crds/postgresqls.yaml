@@ -2371,7 +2371,7 @@ spec:
                     - quorum
                     description: A transaction is confirmed only after a replica has it; failover then loses no confirmed
                       transaction. With `quorum` any `synchronous_node_count` of the replicas may confirm it, so a slow one
-                      holds up no commit. With a Patroni before version 4 `quorum` means `true`.
+                      holds up no commit. With a Patroni before version 4 `quorum` means `true`. `false` replicates asynchronously.
                   synchronous_mode_strict:
                     type: boolean
                     description: 'With synchronous_mode: refuse writes while there is no synchronous replica.'

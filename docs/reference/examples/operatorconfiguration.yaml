@@ -81,7 +81,7 @@ configuration:
   # verify the server with `ca.crt` in the Secret `CLUSTER-certificate`. If false, pods use
   # self-signed certificates, which encrypt but do not authenticate. Enabling this option recreates
   # the pods of existing clusters.
-  enable_server_certificates: false
+  enable_server_certificates: true
   # Raise the memory request of every container that we build to its memory limit;
   # `max_memory_request` still applies afterwards.
   set_memory_request_to_limit: false
@@ -590,8 +590,8 @@ configuration:
     connection_pooler_default_memory_limit: "100Mi"
   # Defaults of Patroni.
   patroni:
-    # Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. With etcd, unset
-    # means on.
-    enable_patroni_failsafe_mode: false
+    # Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. If unset, an adopted
+    # cluster has it only with etcd.
+    enable_patroni_failsafe_mode: true
   # Without effect. Accepted because configurations of the Zalando operator 1.x have it.
   enable_crd_validation: true

@@ -464,7 +464,8 @@ spec:
     slots: {"example": {"example": "example"}}
     # A transaction is confirmed only after a replica has it; failover then loses no confirmed
     # transaction. With `quorum` any `synchronous_node_count` of the replicas may confirm it, so a
-    # slow one holds up no commit. With a Patroni before version 4 `quorum` means `true`.
+    # slow one holds up no commit. With a Patroni before version 4 `quorum` means `true`. `false`
+    # replicates asynchronously.
     synchronous_mode: "quorum"
     # With synchronous_mode: refuse writes while there is no synchronous replica.
     synchronous_mode_strict: true

@@ -19,10 +19,11 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.manifests.files import postgresqls
-from pgherd.client.manifests.offline import offline_context, unseen
+from pgherd.client.manifests.offline import offline_context, unseen, written_context
 from pgherd.client.session import Session
 from pgherd.client.settings import Settings, defaults, of_cluster, of_file
 from pgherd.desired.context import Context
+from pgherd.desired.defaults import with_defaults
 from pgherd.desired.inheritance import with_inheritance
 from pgherd.desired.store_situation import store_choice
 from pgherd.errors import Forbidden, ManifestError, PgherdError
@@ -137,7 +138,7 @@ def _reader(session: Session, named: NamedObjectsReader) -> Contexts:
         named_objects = await named.read(manifest.metadata.namespace or "default", config, backup=backup)
         observed = await _seen(session, manifest)
         built = replace(
-            offline_context(manifest, config, named_objects.infrastructure_roles),
+            written_context(manifest, config, named_objects.infrastructure_roles),
             pod_version=observed.pod_version,
             statefulset_exists=bool(manifest.state),
             taken_over=was_taken_over(observed),
@@ -148,7 +149,9 @@ def _reader(session: Session, named: NamedObjectsReader) -> Contexts:
             backup_secret_keys=named_objects.backup_secret_keys,
         )
         built = with_inheritance(observed, built)
-        return built if observed.store is None else replace(built, store_choice=store_choice(observed, built))
+        if observed.store is not None:
+            built = replace(built, store_choice=store_choice(observed, built))
+        return with_defaults(built)
 
     return context
 

@@ -6,6 +6,7 @@ import re
 
 from pgherd.desired.context import Context
 from pgherd.facts.instances import WRITTEN_BY_OTHERS
+from pgjobs.keys import INHERITANCE, TAKEN_OVER
 
 Annotations = dict[str, str]
 
@@ -75,3 +76,10 @@ def _compiled(text: str) -> re.Pattern[str] | None:
         return re.compile(text)
     except re.error:
         return None
+
+
+def inheritance_record(ctx: Context) -> dict[str, str]:
+    """Return the annotation by which a later pass knows where the cluster came from, and what it keeps."""
+    if ctx.taken_over:
+        return {TAKEN_OVER: ctx.inherited.record}
+    return {INHERITANCE: ctx.inherited.record} if ctx.inherited.defaults is not None else {}

@@ -1,8 +1,10 @@
-"""Finds out what an adopted cluster keeps, and puts it into the context.
+"""Finds out what an existing cluster keeps, and puts it into the context.
 
 Invariant: adoption changes nothing that runs. While the StatefulSet is the Zalando operator's, the inheritance is read
 from the objects, never from a release's defaults. It is recorded when they are adopted, and read from the record after
 that. A field of the manifest always takes precedence.
+
+Invariant: the first object of a new cluster has a record. So a cluster without one is older, and is migrated.
 """
 
 from __future__ import annotations
@@ -23,8 +25,16 @@ from pgherd.desired.pods.bootstrap_environment import IRSA_VARIABLES
 from pgherd.desired.pods.sidecars import command_digest
 from pgherd.desired.pods.store import BOOTSTRAP_LABELS
 from pgherd.desired.poolers.auth_type import AUTH_TYPE
-from pgherd.desired.poolers.settings import pooler_section
-from pgherd.facts.inheritance import NOTHING_INHERITED, Inheritance, Kept, KeptOption, recorded_inheritance
+from pgherd.desired.poolers.settings import pooler_section, poolers
+from pgherd.facts.inheritance import (
+    NOTHING_INHERITED,
+    EarlierDefault,
+    Inheritance,
+    Kept,
+    KeptOption,
+    recorded_defaults,
+    recorded_inheritance,
+)
 from pgherd.facts.observed import Observed
 from pgherd.facts.services import Service
 from pgherd.facts.view import View, fields
@@ -55,24 +65,26 @@ _LOAD_BALANCER = "load_balancer."
 def with_inheritance(observed: Observed, ctx: Context) -> Context:
     """Return the context with the inheritance, and with the kept values in its configuration."""
     inherited = _from_objects(observed, ctx) if _is_being_adopted(observed) else _recorded(observed)
-    if not inherited.is_recorded:
-        return ctx
+    inherited = msgspec.structs.replace(inherited, defaults=_kept_defaults(observed, ctx))
     if Kept.OPTIONS.is_given_up(ctx.annotations):
         inherited = msgspec.structs.replace(inherited, options={})
     if Kept.TEMPLATE.is_given_up(ctx.annotations):
         inherited = Inheritance(
-            is_recorded=True, options=inherited.options, pooler_has_auth_type=inherited.pooler_has_auth_type
+            is_recorded=inherited.is_recorded,
+            defaults=inherited.defaults,
+            options=inherited.options,
+            pooler_has_auth_type=inherited.pooler_has_auth_type,
         )
     kept = {
         path: option.value
         for path, option in inherited.options.items()
         if _configured(ctx.config, path) == option.instead_of and not _is_in_manifest(ctx, path)
     }
-    return replace(ctx, inherited=inherited, kept_options=kept, config=_with_values(ctx.config, kept))
+    return replace(ctx, inherited=inherited, kept_options=kept, config=ctx.config.with_values(kept))
 
 
 def has_inheritance(observed: Observed) -> bool:
-    """True if the cluster has a record, or is about to get one."""
+    """True if the cluster has a record of its adoption, or is about to get one."""
     return _is_being_adopted(observed) or _recorded(observed).is_recorded
 
 
@@ -93,14 +105,40 @@ def _recorded(observed: Observed) -> Inheritance:
     return next((recorded_inheritance(text) for text in records if text), NOTHING_INHERITED)
 
 
+def _kept_defaults(observed: Observed, ctx: Context) -> tuple[str, ...]:
+    """Return the earlier defaults of the cluster. Without its other objects, its volumes tell."""
+    if _is_being_adopted(observed):
+        return tuple(EarlierDefault)
+    carriers = _carriers(observed)
+    recorded = recorded_defaults(view.metadata.annotations for view in carriers or observed.claims.values())
+    if recorded is None:
+        return _migrated(ctx) if carriers else ()
+    return recorded
+
+
+def _migrated(ctx: Context) -> tuple[str, ...]:
+    """Return what a cluster keeps that 0.4.0 or an earlier version has created or adopted."""
+    if ctx.taken_over:
+        return tuple(EarlierDefault)
+    patroni = ctx.postgresql.spec.patroni
+    # The strict mode had no effect there. Now it would stop the writes whenever the replica is away.
+    would_be_strict = patroni is not None and patroni.synchronous_mode_strict and patroni.synchronous_mode is None
+    is_kept = {
+        EarlierDefault.ASYNCHRONOUS: would_be_strict,
+        EarlierDefault.NO_CERTIFICATE: True,
+        EarlierDefault.TRANSACTION_POOLING: bool(poolers(ctx)),
+    }
+    return tuple(default for default, keeps in is_kept.items() if keeps)
+
+
 def _from_objects(observed: Observed, ctx: Context) -> Inheritance:
     members = _containers(observed.statefulset)
     variables = _variables(members)
     bootstrap = _bootstrap(variables.get("SPILO_CONFIGURATION", ""))
     users = _users(bootstrap)
-    poolers = [_containers(observed.child("Deployment", pooler_name(ctx, role))) for role in ServiceRole]
+    deployed = [_containers(observed.child("Deployment", pooler_name(ctx, role))) for role in ServiceRole]
     configured = _configured(ctx.config, _POOLER_IMAGE)
-    pooler = min(filter(None, poolers), key=lambda one: one[0]["image"] != configured, default=[])
+    pooler = min(filter(None, deployed), key=lambda one: one[0]["image"] != configured, default=[])
     jobs = (observed.child("CronJob", name) for name in backup_job_names(ctx.name, ctx.config))
     job = next(filter(None, jobs), None)
     workloads = {_DATABASE_IMAGE: members, _POOLER_IMAGE: pooler, _BACKUP_IMAGE: _containers(job)}
@@ -220,11 +258,3 @@ def _is_in_manifest(ctx: Context, path: str) -> bool:
 def _configured(config: OperatorConfiguration, path: str) -> Any:
     section, _, key = path.rpartition(".")
     return getattr(getattr(config, section, None) if section else config, key, None)
-
-
-def _with_values(config: OperatorConfiguration, values: Mapping[str, str | bool]) -> OperatorConfiguration:
-    for path, value in values.items():
-        section, _, key = path.rpartition(".")
-        change = {section: getattr(config, section).model_copy(update={key: value})} if section else {key: value}
-        config = config.model_copy(update=change)
-    return config

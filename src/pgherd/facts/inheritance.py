@@ -1,17 +1,17 @@
-"""What an adopted cluster keeps from the Zalando operator, although a new cluster would get something else.
+"""What an existing cluster keeps, although a new cluster would get something else.
 
-The record is the value of :data:`~pgjobs.keys.TAKEN_OVER`. Releases up to 0.3.0 wrote ``true`` there, and those
-clusters keep nothing. The record holds no credentials.
+The record is the value of :data:`~pgjobs.keys.TAKEN_OVER` for a cluster of the Zalando operator, and of
+:data:`~pgjobs.keys.INHERITANCE` for any other. It holds no credentials.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from enum import StrEnum
 
 import msgspec
 
-from pgjobs.keys import FOLLOW_CONFIGURATION
+from pgjobs.keys import FOLLOW_CONFIGURATION, INHERITANCE, TAKEN_OVER
 
 
 class Kept(StrEnum):
@@ -56,7 +56,7 @@ class Inheritance(msgspec.Struct, frozen=True, gc=False, rename="camel", omit_de
     ``is_recorded``
         the cluster was adopted with a record. It keeps its store and the kind of its password hashes.
     ``defaults``
-        the earlier defaults that it keeps.
+        the :class:`EarlierDefault` values that it keeps. None in a record of 0.4.0 or earlier, and without a record.
     ``options``
         by the path of the option.
     ``auth_host``, ``bootstrap_users``
@@ -70,7 +70,7 @@ class Inheritance(msgspec.Struct, frozen=True, gc=False, rename="camel", omit_de
     """
 
     is_recorded: bool = False
-    defaults: tuple[EarlierDefault, ...] = ()
+    defaults: tuple[str, ...] | None = None
     options: dict[str, KeptOption] = {}
     auth_host: str = ""
     bootstrap_users: dict[str, dict[str, str | list[str]]] = {}
@@ -81,19 +81,26 @@ class Inheritance(msgspec.Struct, frozen=True, gc=False, rename="camel", omit_de
     backup_image_without_user: str = ""
 
     def keeps(self, default: EarlierDefault) -> bool:
-        return default in self.defaults
+        return default in (self.defaults or ())
 
     @property
     def record(self) -> str:
-        return msgspec.json.encode(self).decode() if self.is_recorded else "true"
+        return msgspec.json.encode(self).decode()
 
 
 NOTHING_INHERITED = Inheritance()
 
 
 def recorded_inheritance(text: str) -> Inheritance:
-    """Decode :attr:`Inheritance.record`."""
+    """Decode :attr:`Inheritance.record`. Any other text, such as the ``true`` of 0.3.0, records nothing."""
     try:
         return msgspec.json.decode(text, type=Inheritance)
     except msgspec.DecodeError:
         return NOTHING_INHERITED
+
+
+def recorded_defaults(annotated: Iterable[Mapping[str, str]]) -> tuple[str, ...] | None:
+    """Return the earlier defaults from the first of these objects' annotations that records them."""
+    records = (one[key] for one in annotated for key in (TAKEN_OVER, INHERITANCE) if key in one)
+    defaults = (recorded_inheritance(text).defaults for text in records)
+    return next((one for one in defaults if one is not None), None)

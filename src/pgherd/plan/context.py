@@ -13,6 +13,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, role_secrets
+from pgherd.desired.defaults import with_defaults
 from pgherd.desired.inheritance import with_inheritance
 from pgherd.desired.names import backup_job_names, certificate_secret
 from pgherd.desired.patroni.tuned_parameters import with_capacities
@@ -85,7 +86,7 @@ def requested_context(
     )
     bare = with_inheritance(observed, bare)
     bare = replace(bare, store_choice=store_choice(observed, bare))
-    bare = with_capacities(observed, bare)
+    bare = with_capacities(observed, with_defaults(bare))
     bare = replace(bare, user_lists=user_lists(observed, bare))
     return without_foreign_logins(observed, _with_credentials(observed, bare, draw))
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import msgspec
 
+from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
@@ -60,6 +61,7 @@ def _older_leader(observed: Observed) -> Iterator[FieldWarning]:
 def ignored_settings(observed: Observed, ctx: Context) -> Iterator[FieldWarning]:
     """Warn about fields that the image of a running member or pooler does not know."""
     spec = ctx.postgresql.spec
+    written = observed.manifest.spec if isinstance(observed.manifest, Postgresql) else spec
     members = [one.name for one in observed.instances if one.is_healthy and not knows_settings(one)]
     is_synchronous = spec.patroni is not None and spec.patroni.synchronous_mode
     for path, is_set, lacking in (
@@ -68,7 +70,7 @@ def ignored_settings(observed: Observed, ctx: Context) -> Iterator[FieldWarning]
         ("spec.spreadMembers", spec.spread_members and is_synchronous, "choose synchronous standbys in any zone"),
         (
             "spec.synchronousTimeoutSeconds",
-            spec.synchronous_timeout_seconds and is_synchronous,
+            written.synchronous_timeout_seconds and is_synchronous,
             "wait for a silent replica until wal_sender_timeout",
         ),
     ):

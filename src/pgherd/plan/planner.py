@@ -75,6 +75,7 @@ from pgherd.plan.slots import naming_lost_slots
 from pgherd.plan.steps import Step, Wait
 from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
+from pgherd.plan.volumes.inheritance import plan_claim_records
 from pgherd.plan.volumes.loss import plan_loss_marks
 from pgherd.plan.volumes.provider import plan_provider_volumes
 from pgherd.plan.volumes.wal_volume import plan_wal_volume
@@ -173,6 +174,7 @@ CONCERNS = (
     # Before the claims: the AWS request includes the new size, because AWS allows only a few changes per day.
     Concern("volumes of the provider", plan_provider_volumes, independent=True),
     Concern("volumes", plan_claims, independent=True),
+    Concern("records on claims", plan_claim_records, independent=True),
     Concern("WAL volume", plan_wal_volume, independent=True),
     Concern("unbound claims", plan_unbound_claims),
     Concern("Patroni's objects", plan_adopted, independent=True),

@@ -41,7 +41,9 @@ def test_defaults_of_every_option(path: str, form: str) -> None:
         want = parse_duration(want)
     if path == "kubernetes.infrastructure_roles_secrets":
         want = []
-    differs = any(entry.concerns(path) for entry in DEFAULT_DIFFERENCES) and form == "default_crd_group_absent"
+    # The Zalando operator leaves these options empty only if their section is missing.
+    is_listed = any(entry.concerns(path) for entry in DEFAULT_DIFFERENCES)
+    differs = is_listed and (form == "default_crd_group_absent" or not path.startswith("kubernetes."))
     for config in FORMS[form]:
         value = value_of(config, path)
         value = value if isinstance(value, timedelta) else plain(value)

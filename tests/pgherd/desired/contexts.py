@@ -13,9 +13,11 @@ from pgherd.desired.databases.secrets import role_secrets
 from pgherd.facts.secret import Secret
 from tests.pgherd.desired.golden.files import PASSWORD
 
-# The options that the Zalando sample configuration changes from the defaults (spec objects 17).
+# The options in which the Zalando sample configuration differs from our defaults (spec objects 17).
 SAMPLE: Mapping[str, Any] = {
     "enable_master_load_balancer": False,
+    "enable_patroni_failsafe_mode": False,
+    "enable_server_certificates": False,
     "default_cpu_request": "100m",
     "default_memory_request": "100Mi",
     "default_cpu_limit": "1",

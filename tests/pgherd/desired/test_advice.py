@@ -68,7 +68,11 @@ VOLUME = {"name": "a", "mountPath": "/a", "volumeSource": {"emptyDir": {}}}
             {},
             "spec.patroni.synchronous_mode_strict",
         ),
-        ({"patroni": {"synchronous_mode_strict": True}}, {}, "spec.patroni.synchronous_mode_strict"),
+        (
+            {"patroni": {"synchronous_mode": False, "synchronous_mode_strict": True}},
+            {},
+            "spec.patroni.synchronous_mode_strict",
+        ),
         ({"resources": {"requests": {"cpu": "1"}, "limits": {"cpu": "500m"}}}, {}, "spec.resources.limits.cpu"),
         ({"volume": {"size": "1Gi", "iops": 4000}}, {}, "spec.volume.iops"),
         ({"volume": {"size": "1Gi", "iops": 1}}, {"kubernetes.storage_resize_mode": "mixed"}, "spec.volume.iops"),

@@ -13,6 +13,7 @@ from pgherd.api.configuration.crd_form import overridden, parse_operator_configu
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.desired.advice.advice import advice
 from pgherd.facts.fingerprint import field_set
+from pgherd.facts.inheritance import EarlierDefault, Inheritance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.named_objects import NamedObjects
 from pgherd.facts.observed import NOT_ASKED, Observed
@@ -275,11 +276,25 @@ def test_a_renamed_pooler_image_of_2_0_3_keeps_its_auth_type_in_a_rollout() -> N
     assert variables(world, "Deployment")["CONNECTION_POOLER_AUTH_TYPE"] == "scram-sha-256"
 
 
-def test_a_cluster_that_an_earlier_pgherd_adopted_keeps_nothing() -> None:
+def test_a_cluster_that_an_earlier_pgherd_adopted_keeps_only_the_earlier_defaults() -> None:
     world = adopted(single("2.0.1"))
     for kind in ("StatefulSet", "Service"):
         world.observed.child(kind, KEY.name).metadata.annotations[TAKEN_OVER] = "true"
     world.config = overridden(world.config, {"kubernetes_use_configmaps": False})
     assert not world.cluster.roles.keeps_hashes
     assert world.cluster.context.store == IN_ENDPOINTS
-    assert world.cluster.statefulset["metadata"]["annotations"][TAKEN_OVER] == "true"
+    assert (
+        world.cluster.statefulset["metadata"]["annotations"][TAKEN_OVER]
+        == Inheritance(defaults=tuple(EarlierDefault)).record
+    )
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_an_adopted_cluster_stays_asynchronous_and_gets_no_certificate(release: str) -> None:
+    made = installation(release)
+    made.manifest["spec"].pop("patroni", None)
+    world = world_of(made)
+    settle(world)
+    assert not world.observed.patroni.dynamic.get("synchronous_mode")
+    assert not world.observed.patroni.dynamic.get("failsafe_mode")
+    assert world.observed.child("Secret", f"{KEY.name}-certificate") is None

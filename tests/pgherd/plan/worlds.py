@@ -146,6 +146,7 @@ class World:
     ``without``: names as ``Kind/name`` of children that do not exist; nothing was applied when it is ``"everything"``.
     ``extra``: further children as manifests from other sources. ``dynamic``: Patroni's configuration beyond what
     ``was`` put there. ``patroni``: why it could not be asked. ``metadata`` of the resource; ``status`` its status.
+    Without ``is_plain``, a spec that names no replication mode is asynchronous.
     """
 
     spec: Mapping[str, Any] = field(default_factory=dict)
@@ -162,6 +163,7 @@ class World:
     metadata: Mapping[str, Any] = field(default_factory=dict)
     status: Any = None
     statefulset_seen: bool = True
+    is_plain: bool = False
 
 
 def make_cluster(members: Sequence[One], **around: Any) -> Cluster:
@@ -288,17 +290,20 @@ def _identity(manifest: Mapping[str, Any]) -> dict[str, Any]:
     return {"uid": f"uid-of-{manifest['kind']}-{name}", "resourceVersion": "7", "generation": 1}
 
 
+def _manifest(members: Sequence[One], world: World, spec: Mapping[str, Any]) -> dict[str, Any]:
+    mode = {} if world.is_plain else {"patroni": {"synchronous_mode": False, **(spec.get("patroni") or {})}}
+    return resource_manifest(**{"numberOfInstances": _present(members), **spec, **mode})
+
+
 def _resource(members: Sequence[One], world: World) -> dict[str, Any]:
-    spec = {"numberOfInstances": _present(members), **world.spec}
-    made = resource_manifest(**spec)
+    made = _manifest(members, world, world.spec)
     metadata = {**made["metadata"], "resourceVersion": "5", "generation": 1, **world.metadata}
     return {**made, "metadata": metadata} | ({} if world.status is None else {"status": world.status})
 
 
 def _update_previous(members: Sequence[One], world: World) -> Context:
     """The context of the last apply."""
-    spec = world.spec if world.was is None else world.was
-    made = resource_manifest(**{"numberOfInstances": _present(members), **spec})
+    made = _manifest(members, world, world.spec if world.was is None else world.was)
     made["metadata"] = {**made["metadata"], **world.metadata, "resourceVersion": "5"}
     manifest = parse_postgresql(made)
     options = world.options if world.had is None else world.had

@@ -38,7 +38,7 @@ CONFIRMING = ("sync_standby", "quorum_standby")
 
 
 def manifest(name: str, **spec: Any) -> dict[str, Any]:
-    """Return a small cluster of two members with short Patroni timings."""
+    """Return a small cluster of two members with short Patroni timings. It is asynchronous unless ``spec`` differs."""
     return {
         "apiVersion": "acid.zalan.do/v1",
         "kind": "postgresql",
@@ -51,7 +51,25 @@ def manifest(name: str, **spec: Any) -> dict[str, Any]:
             "databases": {"foo": "zalando"},
             "postgresql": {"version": "18"},
             **spec,
-            "patroni": {**QUICK, **spec.get("patroni", {})},
+            "patroni": {**QUICK, "synchronous_mode": False, **spec.get("patroni", {})},
+        },
+    }
+
+
+def plain(name: str, **spec: Any) -> dict[str, Any]:
+    """Return the README's manifest, which says nothing about safety."""
+    return {
+        "apiVersion": "acid.zalan.do/v1",
+        "kind": "postgresql",
+        "metadata": {"name": name},
+        "spec": {
+            "teamId": "acid",
+            "numberOfInstances": 2,
+            "volume": {"size": "1Gi"},
+            "users": {"shop": []},
+            "databases": {"shop": "shop"},
+            "postgresql": {"version": "18"},
+            **spec,
         },
     }
 

@@ -177,6 +177,7 @@ CONFIGURATION = {
         "enable_pod_antiaffinity": True,
         "pod_antiaffinity_preferred_during_scheduling": True,
     },
+    "enable_server_certificates": False,
     "patroni": {"enable_patroni_failsafe_mode": True},
     "logical_backup": {"logical_backup_schedule": in_half_a_day()},
 }

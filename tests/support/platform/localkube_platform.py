@@ -42,6 +42,7 @@ CURRENT_IMAGE = f"{local_home.IMAGE}:current"
 OPERATOR_IMAGE = "pgherd/operator:test"
 USUAL = {
     "docker_image": IMAGE,
+    "enable_server_certificates": False,
     "patroni": {"enable_patroni_failsafe_mode": True},
     "connection_pooler": {"connection_pooler_image": f"{local_home.POOLER}:test"},
     "logical_backup": {

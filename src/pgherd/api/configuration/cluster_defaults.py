@@ -42,8 +42,10 @@ class PostgresPodResources(OptionSection):
 class PatroniDefaults(OptionSection):
     """Section ``patroni``."""
 
-    enable_patroni_failsafe_mode: bool = option(False)
-    """Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. With etcd, unset means on."""
+    enable_patroni_failsafe_mode: bool = option(True)
+    """Default for Patroni `failsafe_mode`; manifest `patroni.failsafe_mode` wins. If unset, an adopted cluster has it
+    only with etcd.
+    """
 
 
 class MajorVersionUpgrade(OptionSection):

@@ -101,7 +101,7 @@ class General(OptionSection):
     """
     backup_proof_schedule: CronText = option("0 5 * * *", schema_default=SAME)
     """Cron schedule, in UTC, for verifying the newest base backup. A backup that is already verified is skipped."""
-    enable_server_certificates: bool = option(False)
+    enable_server_certificates: bool = option(True)
     """Issue a certificate for each cluster without `tls`, signed by a per-cluster CA, and renew it without a restart;
     manifest `enableServerCertificate` wins. Clients, poolers and the operator verify the server with `ca.crt` in the
     Secret `CLUSTER-certificate`. If false, pods use self-signed certificates, which encrypt but do not authenticate.

@@ -88,6 +88,15 @@ class OperatorConfiguration(General):
         """Display name of the source object; empty for the built-in defaults."""
         return self._source
 
+    def with_values(self, values: Mapping[str, str | bool]) -> OperatorConfiguration:
+        """Return a copy with other values, by the paths of their options."""
+        config = self
+        for path, value in values.items():
+            section, _, key = path.rpartition(".")
+            change = {section: getattr(config, section).model_copy(update={key: value})} if section else {key: value}
+            config = config.model_copy(update=change)
+        return config
+
     def with_origins(self, origins: Mapping[str, Origin], source: str) -> OperatorConfiguration:
         """The same values with other origins."""
         copy = self.model_copy()

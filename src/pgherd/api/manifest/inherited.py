@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from pgherd.api.manifest.server import SYNCHRONOUS_TIMEOUT_SECONDS
+
 _RESOURCE_SIDES = {"requests": "request", "limits": "limit"}
 
 
@@ -74,7 +76,8 @@ MEANINGS: Mapping[str, str] = {
     "spec.patroni.pg_hba": "the image's default lines",
     "spec.patroni.retry_timeout": "the image's default, 10 seconds",
     "spec.patroni.synchronous_node_count": "Patroni's default, 1",
-    "spec.synchronousTimeoutSeconds": "commits wait until wal_sender_timeout disconnects the replica",
+    "spec.patroni.synchronous_mode": "true, unless the parameter synchronous_standby_names is set",
+    "spec.synchronousTimeoutSeconds": str(SYNCHRONOUS_TIMEOUT_SECONDS),
     "spec.patroni.ttl": "the image's default, 30 seconds",
     "spec.preparedDatabases": "off; an empty mapping means one database named like the cluster",
     "spec.preparedDatabases.schemas": "one schema `data` with default roles",

@@ -32,6 +32,10 @@ class Server(ApiModel):
     """
 
 
+SYNCHRONOUS_TIMEOUT_SECONDS = 4
+"""Default of ``spec.synchronousTimeoutSeconds``."""
+
+
 class Patroni(ApiModel):
     """Settings for Patroni. A number of 0 counts as absent."""
 
@@ -59,7 +63,7 @@ class Patroni(ApiModel):
     synchronous_mode: Literal[True, False, "quorum"] | None = None
     """A transaction is confirmed only after a replica has it; failover then loses no confirmed transaction. With
     `quorum` any `synchronous_node_count` of the replicas may confirm it, so a slow one holds up no commit. With a
-    Patroni before version 4 `quorum` means `true`.
+    Patroni before version 4 `quorum` means `true`. `false` replicates asynchronously.
     """
     synchronous_mode_strict: bool | None = None
     """With synchronous_mode: refuse writes while there is no synchronous replica."""

@@ -120,7 +120,7 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
     Difference(
         r"spec\.patroni\.(synchronous_mode|synchronous_node_count)",
         "when absent, Patroni is told off and 0 at every sync",
-        "when absent, Patroni is left alone; a removed setting returns to the default",
+        "when absent in an adopted cluster, Patroni is left alone; a removed setting returns to the default",
         "a mode that was set by hand should be kept",
     ),
     Difference(

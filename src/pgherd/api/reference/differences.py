@@ -44,10 +44,10 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         r"spec\.patroni\.synchronous_mode",
-        "true or false",
-        "`quorum`, too",
-        "with Patroni 4 any replica can confirm a commit, so a slow replica delays nothing. With an older Patroni "
-        "the cluster uses `true`",
+        "true or false; off by default",
+        "`quorum`, too; on by default, except in adopted clusters",
+        "a failover keeps each commit. With `quorum` any replica can confirm one, so a slow replica delays nothing. "
+        "Before Patroni 4, the cluster uses `true` instead",
         {"type": "", "enum": [True, False, "quorum"], "x-kubernetes-preserve-unknown-fields": True},
     ),
     Difference(
@@ -237,14 +237,14 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
     Difference(
         r"spec\.synchronousTimeoutSeconds",
         "not available",
-        "available, off by default",
+        "available; 4 by default, except in adopted clusters",
         "a shorter wal_sender_timeout would also disconnect logical consumers",
         {},
     ),
     Difference(
         r"spec\.enableServerCertificate|configuration\.enable_server_certificates",
         "not available: without a certificate of your own, pods use self-signed ones",
-        "available, off by default: signed by a per-cluster CA and renewed automatically",
+        "available, on by default for new clusters: signed by a per-cluster CA and renewed automatically",
         "clients can verify the server without extra certificate tools",
         {},
     ),
@@ -344,6 +344,12 @@ DEFAULT_DIFFERENCES: tuple[Difference, ...] = (
         "empty when the section kubernetes is missing, so that no cluster can be created",
         "the default of the schema",
         "there is no working configuration that this changes",
+    ),
+    Difference(
+        r"patroni\.enable_patroni_failsafe_mode",
+        "false",
+        "true, except in adopted clusters",
+        "an outage of the API server does not stop the writes",
     ),
 )
 """Differences of effective defaults."""

@@ -101,7 +101,8 @@ class LocalCluster:
         if not self.ready or self.desired < 2 or leader is None or leader.role == MemberRole.STANDBY_LEADER:
             return False
         is_chosen = any(row.role in (MemberRole.SYNC_STANDBY, MemberRole.QUORUM_STANDBY) for row in self.members.rows)
-        return bool(at_path(self.resource, ".spec.patroni.synchronous_mode") and (leader.trouble or not is_chosen))
+        is_synchronous = at_path(self.resource, ".spec.patroni.synchronous_mode") is not False
+        return is_synchronous and bool(leader.trouble or not is_chosen)
 
     @property
     def settled(self) -> bool:

@@ -14,6 +14,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.children import desired_children
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import role_secrets
+from pgherd.desired.defaults import with_defaults
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.pods.service_account import desired_shared
 from pgherd.facts.named_objects import InfrastructureRole
@@ -22,10 +23,15 @@ from pgherd.facts.secret import Secret
 STAND_IN = Secret("not drawn yet")
 
 
-def offline_context(
+def offline_context(manifest: Postgresql, config: OperatorConfiguration) -> Context:
+    """Return the context of a new cluster."""
+    return with_defaults(written_context(manifest, config))
+
+
+def written_context(
     manifest: Postgresql, config: OperatorConfiguration, roles: Mapping[str, InfrastructureRole] | None = None
 ) -> Context:
-    """A context that every builder can work with; ``roles`` are the infrastructure roles, where they are known."""
+    """Return a context without the defaults of a cluster. ``roles`` are the infrastructure roles, if known."""
     bare = Context(
         postgresql=manifest,
         config=config,

@@ -8,14 +8,13 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from pgherd.desired.annotations import Annotations, inherited_annotations
+from pgherd.desired.annotations import Annotations, inheritance_record, inherited_annotations
 from pgherd.desired.context import Context
 from pgherd.desired.labels import base_labels, full_labels, with_role
 from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.names import ServiceRole, expand, service_name
 from pgherd.desired.network.address_ranges import without_host_bits
 from pgherd.desired.owners import child_metadata
-from pgherd.desired.pods.security import taken_over_mark
 from pgherd.facts.reads import SERVING
 from pgjobs.keys import READS, RECORDED_STORE
 
@@ -29,7 +28,7 @@ def desired_service(ctx: Context, role: ServiceRole) -> Manifest:
     exposed = exposure(ctx, role)
     annotations = service_annotations(ctx, role, exposed)
     if role is ServiceRole.MASTER:
-        annotations = {**annotations, **taken_over_mark(ctx)}
+        annotations = {**annotations, **inheritance_record(ctx)}
         annotations |= {RECORDED_STORE: ctx.store.record} if ctx.store.is_etcd else {}
     return {
         "apiVersion": "v1",

@@ -126,7 +126,7 @@ def _patroni_settings(ctx: Context, effective: Configuration, dropped: Collectio
         patch |= _change("pg_hba", list(lines), effective)
     elif "pg_hba" in dropped:
         patch |= _change("pg_hba", None, effective)
-    return patch | _synchronous(ctx, effective, dropped) | _failsafe(ctx, effective, dropped)
+    return patch | _synchronous(ctx, effective, dropped) | _change("failsafe_mode", failsafe_mode(ctx), effective)
 
 
 def _synchronous(ctx: Context, effective: Configuration, dropped: Collection[str]) -> Patch:
@@ -158,13 +158,6 @@ def _knows_quorum(ctx: Context, effective: Configuration) -> bool:
     """
     major = patroni_major(ctx.patroni_version)
     return major >= QUORUM_SINCE if major else effective.get("synchronous_mode") is not True
-
-
-def _failsafe(ctx: Context, effective: Configuration, dropped: Collection[str]) -> Patch:
-    value = failsafe_mode(ctx)
-    if value is None and "failsafe_mode" not in dropped:
-        return {}
-    return _change("failsafe_mode", value, effective)
 
 
 def _change(key: str, value: Any, effective: Configuration) -> Patch:

@@ -11,7 +11,6 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from pgherd.api.configuration.operator_configuration import Origin
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import present
 from pgherd.desired.patroni.tuned_parameters import tuned_values
@@ -83,16 +82,12 @@ def bootstrap_parameters(ctx: Context) -> dict[str, str]:
     return {name: value for name, value in _parameters(ctx).items() if name not in LOCAL_PARAMETERS}
 
 
-def failsafe_mode(ctx: Context) -> bool | None:
-    """Patroni's ``failsafe_mode``: the manifest decides, then the configuration; ``None`` = do not touch.
-
-    With etcd it is on unless one of them turns it off, because an outage of etcd would stop the writes of all clusters.
-    """
+def failsafe_mode(ctx: Context) -> bool:
+    """Return Patroni's ``failsafe_mode``: the manifest decides, then the configuration."""
     patroni = ctx.postgresql.spec.patroni
     if patroni is not None and patroni.failsafe_mode is not None:
         return bool(patroni.failsafe_mode)
-    is_given = ctx.config.origins.get("patroni.enable_patroni_failsafe_mode") in (Origin.GIVEN, Origin.OVERRIDDEN)
-    return ctx.config.patroni.enable_patroni_failsafe_mode or (ctx.store.is_etcd and not is_given)
+    return ctx.config.patroni.enable_patroni_failsafe_mode
 
 
 def key_prefix(ctx: Context) -> str:
@@ -126,8 +121,7 @@ def bootstrap_dcs(ctx: Context) -> dict[str, Any]:
     dcs |= present({"postgresql": present({"parameters": parameters, SECTION: _member_settings(ctx)})})
     if patroni is not None:
         dcs |= present({"slots": sorted_slots(patroni.slots or {})})
-    failsafe = failsafe_mode(ctx)
-    return dcs if failsafe is None else {**dcs, "failsafe_mode": failsafe}
+    return {**dcs, "failsafe_mode": failsafe_mode(ctx)}
 
 
 def _member_settings(ctx: Context) -> dict[str, Any]:

@@ -17,7 +17,6 @@ from collections.abc import Iterator
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest, present
 from pgherd.desired.server_certificate import makes_certificate
-from pgjobs.keys import TAKEN_OVER
 
 #: The user and group ``postgres`` of the image, who own what is on the volumes (spec instance 1.1).
 USER, GROUP = 101, 103
@@ -29,11 +28,6 @@ def is_restricted(ctx: Context) -> bool:
     if restricted is not None:
         return restricted
     return bool(ctx.config.kubernetes.pod_security_restricted) and not ctx.taken_over
-
-
-def taken_over_mark(ctx: Context) -> dict[str, str]:
-    """The annotation by which a later pass knows where the cluster came from, and what it keeps."""
-    return {TAKEN_OVER: ctx.inherited.record} if ctx.taken_over else {}
 
 
 def pod_security(ctx: Context) -> Manifest:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from pgherd.api.manifest.volume import Volume, WalVolume
 from pgherd.api.quantity import canonical
-from pgherd.desired.annotations import inherited_annotations, pod_annotations, workload_annotations
+from pgherd.desired.annotations import inheritance_record, inherited_annotations, pod_annotations, workload_annotations
 from pgherd.desired.context import Context
 from pgherd.desired.labels import base_labels, full_labels, overwritten_selector_labels
 from pgherd.desired.manifest import Manifest, present, without_nulls
@@ -18,7 +18,7 @@ from pgherd.desired.pods.containers import PORTS, container_ports, grace_period
 from pgherd.desired.pods.extensions import extension_containers
 from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.resources import postgres_resources
-from pgherd.desired.pods.security import container_security, pod_security, taken_over_mark, with_security
+from pgherd.desired.pods.security import container_security, pod_security, with_security
 from pgherd.desired.pods.sidecars import sidecars, unique_mounts
 from pgherd.desired.pods.volumes import POSTGRES, PodVolumes, data_mount, pod_volumes
 from pgherd.desired.pods.wal_volume import wal_environment, wal_mounts
@@ -40,7 +40,7 @@ def desired_statefulset(ctx: Context) -> Manifest:
     _refuse_disabled_containers(ctx)
     _refuse_moved_ports(ctx)
     metadata = child_metadata(
-        ctx, ctx.name, labels=full_labels(ctx), annotations={**workload_annotations(ctx), **taken_over_mark(ctx)}
+        ctx, ctx.name, labels=full_labels(ctx), annotations={**workload_annotations(ctx), **inheritance_record(ctx)}
     )
     return {
         "apiVersion": "apps/v1",

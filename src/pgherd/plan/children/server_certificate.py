@@ -59,10 +59,13 @@ def plan_certificate(
     cluster: Cluster, secret: Manifest, hosts: tuple[str, ...], role: str = ""
 ) -> Iterator[Step | Blocked]:
     """Issue the certificate if it is missing or due."""
-    current = cluster.live(secret)
+    current, name = cluster.live(secret), secret["metadata"]["name"]
+    if unread := cluster.observed.unread_because("Secret", cluster.context.namespace, name):
+        yield Blocked(f"issue or renew the certificate in Secret/{name}", f"it cannot be read: {unread}")
+        return
     if current is not None and CERTIFICATE_HOSTS not in current.metadata.annotations:
         fix = "delete it" if role else "name it in spec.tls.secretName, or delete it"
-        what = f"issue a certificate in Secret/{current.metadata.name}"
+        what = f"issue a certificate in Secret/{name}"
         yield Blocked(what, f"pgherd did not create that Secret. To fix: {fix}", needs_user=True)
         return
     reason = due(current.metadata.annotations, hosts, cluster.now) if current is not None else MISSING

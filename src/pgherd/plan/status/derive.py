@@ -122,7 +122,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
     is_rolled_out = not facts.pending or (summary is ClusterStatus.RUNNING and not work and not problem)
     if summary not in NOT_CREATED:
         verdicts += (*replica_service_conditions(facts.observed, facts.desired), *slot_conditions(facts.observed))
-        verdicts += tuple(zone_conditions(facts.observed))
+        verdicts += tuple(zone_conditions(facts.observed, facts.context))
         verdicts += tuple(replication_conditions(facts))
         verdicts += tuple(in_sync_conditions(facts))
     verdicts = tuple(proved(verdicts, facts, datetime.fromisoformat(now)))

@@ -115,8 +115,7 @@ def _without_report(facts: StatusFacts, instance: Instance, member: Member) -> D
 
 def _lacking_synchronous(facts: StatusFacts) -> Iterator[DerivedCondition]:
     """Compare Patroni's synchronous standbys with the manifest. The primary only compares itself with Patroni."""
-    manifest = facts.observed.manifest
-    section = manifest.spec.patroni if isinstance(manifest, Postgresql) else None
+    section = facts.context.postgresql.spec.patroni if facts.context is not None else None
     if section is None or not section.synchronous_mode or not facts.desired:
         return
     desired = min(section.synchronous_node_count or 1, facts.desired - 1)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.desired.context import Context
 from pgherd.facts.members import MemberRole
 from pgherd.facts.observed import Observed
 from pgherd.facts.zones import ZONE
@@ -14,8 +15,8 @@ from pgherd.plan.plan import DerivedCondition
 KIND = ConditionType.SURVIVES_ZONE_LOSS
 
 
-def zone_conditions(observed: Observed) -> Iterator[DerivedCondition]:
-    manifest = observed.manifest
+def zone_conditions(observed: Observed, ctx: Context | None) -> Iterator[DerivedCondition]:
+    manifest = ctx.postgresql if ctx is not None else observed.manifest
     if not isinstance(manifest, Postgresql) or manifest.is_standby or not observed.instances:
         return
     is_synchronous = manifest.spec.patroni is not None and manifest.spec.patroni.synchronous_mode

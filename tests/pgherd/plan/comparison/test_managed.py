@@ -11,6 +11,9 @@ from pgherd.plan.steps import Apply, PatchDynamicConfiguration
 from pgjobs.keys import MANAGED_KEYS
 from tests.pgherd.plan.worlds import LEADER, REPLICA, effects, lines, make_cluster, plan
 
+MODE = {"settings": ["synchronous_mode"]}
+WORK_MEM = '{"parameters":["work_mem"],"settings":["synchronous_mode"]}'
+
 
 def parameters(**values: str) -> dict[str, Any]:
     return {"postgresql": {"version": "18", "parameters": values}}
@@ -31,7 +34,7 @@ def test_the_record_is_written_before_patroni_is_changed() -> None:
         "patch dynamic configuration (postgresql.parameters.work_mem)",
     ]
     (write,) = [step for step in made.steps if isinstance(step, Apply)]
-    assert write.manifest["metadata"]["annotations"][MANAGED_KEYS] == '{"parameters":["work_mem"]}'
+    assert write.manifest["metadata"]["annotations"][MANAGED_KEYS] == WORK_MEM
     (configuration,) = [section for section in made.sections if section.concern == "configuration"]
     assert "pods" in configuration.needs
 
@@ -42,24 +45,24 @@ def test_a_dropped_key_is_removed_and_then_forgotten() -> None:
     assert patches(made) == [{"ttl": 30, "slots": {"cdc": None}, "postgresql": {"parameters": {"work_mem": None}}}]
     assert record(make_cluster([LEADER, REPLICA], spec={}, was=was)) == {
         "parameters": ["work_mem"],
-        "settings": ["ttl"],
+        "settings": ["synchronous_mode", "ttl"],
         "slots": ["cdc"],
     }, "it stays until Patroni has forgotten"
     gone = {"ttl": 30, "slots": {}, "postgresql": {"parameters": {}}}
     assert patches(plan([LEADER, REPLICA], spec={}, was=was, dynamic=gone)) == []
-    assert record(make_cluster([LEADER, REPLICA], spec={}, was=was, dynamic=gone)) is None
+    assert record(make_cluster([LEADER, REPLICA], spec={}, was=was, dynamic=gone)) == MODE
 
 
 def test_nothing_is_forgotten_while_patroni_is_unreachable() -> None:
     made = plan([LEADER, REPLICA], spec={}, was=parameters(work_mem="8MB"), patroni="no route to host")
     assert patches(made) == []
     (write,) = [step for step in made.steps if isinstance(step, Apply)]
-    assert write.manifest["metadata"]["annotations"][MANAGED_KEYS] == '{"parameters":["work_mem"]}'
+    assert write.manifest["metadata"]["annotations"][MANAGED_KEYS] == WORK_MEM
 
 
 def test_a_key_set_by_hand_stays() -> None:
     by_hand = {
-        "synchronous_mode": "quorum",
+        "synchronous_node_count": 2,
         "slots": {"theirs": {"type": "physical"}},
         "postgresql": {"parameters": {"random_page_cost": "1.1"}},
     }
@@ -74,4 +77,4 @@ def test_a_record_that_cannot_be_read_removes_nothing() -> None:
         live.metadata.annotations[MANAGED_KEYS] = text
         seen = make_cluster([LEADER, REPLICA], dynamic={"postgresql": {"parameters": {"work_mem": "8MB"}}})
         seen.observed.children["StatefulSet"]["acid-demo"] = live  # type: ignore[index]
-        assert record(seen) is None
+        assert record(seen) == MODE

@@ -115,7 +115,8 @@ def test_a_synchronous_standby_that_is_removed_too_does_not_block_the_scale_down
 def test_the_last_standby_of_a_strictly_synchronous_cluster_stays() -> None:
     """All writes would wait forever."""
     strict = {"patroni": {"synchronous_mode": True, "synchronous_mode_strict": True}}
-    assert scaling(LEADER, SYNC, to=1, spec=strict, dynamic=strict["patroni"]) == (
+    running = {**strict["patroni"], "postgresql": {"pgherd": {"synchronous_timeout": 4}}}
+    assert scaling(LEADER, SYNC, to=1, spec=strict, dynamic=running) == (
         2,
         [
             "scale from 2 to 1 is held back: all writes would wait for a standby forever; switch "

@@ -14,12 +14,14 @@ from pgherd.api.configuration.compat import option_warnings
 from pgherd.api.configuration.etcd import etcd_faults
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.context import Context
+from pgherd.desired.defaults import with_defaults
 from pgherd.desired.names import ServiceRole
 from pgherd.desired.network.services import desired_service
 from pgherd.desired.patroni.spilo_configuration import failsafe_mode
 from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.store import StoreChoice
+from pgherd.facts.inheritance import EarlierDefault, Inheritance
 from pgherd.facts.metadata import Metadata
 from pgherd.facts.pods import Pod
 from pgherd.facts.services import EndpointSlice
@@ -260,7 +262,9 @@ def test_a_variable_cannot_split_the_members(name: str) -> None:
     ],
 )
 def test_failsafe_mode_is_the_default_with_etcd(options: dict[str, Any], spec: dict[str, Any], is_on: bool) -> None:
-    ctx = replace(context(manifest(**spec)), config=parse_configmap(options))
+    """Also for an adopted cluster, which has none otherwise."""
+    adopted = Inheritance(defaults=tuple(EarlierDefault))
+    ctx = with_defaults(replace(context(manifest(**spec), inherited=adopted), config=parse_configmap(options)))
     assert failsafe_mode(ctx) is is_on
     assert any(warning.reason == "FailsafeOff" for warning in advice(ctx)) is (bool(options) and not is_on)
 

@@ -17,7 +17,17 @@ from pgherd.plan.plan import Plan
 from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.server.cluster_readings import Reading
 from pgjobs.replication import Cause
-from tests.pgherd.plan.worlds import KEY, LEADER, NOW, REPLICA, STANDBY_LEADER, SYNC, One, member_of, observed
+from tests.pgherd.plan.worlds import (
+    KEY,
+    LEADER,
+    NOW,
+    REPLICA,
+    STANDBY_LEADER,
+    SYNC,
+    One,
+    make_cluster,
+    member_of,
+)
 
 NOON = int(NOW.timestamp())
 STANDBY = {"standby": {"standby_host": "acid-source"}}
@@ -37,7 +47,8 @@ CUT_OFF = STANDBY_LEADER.but(state="in archive recovery")
 
 def told(members: Sequence[One], **spec: Any) -> str:
     previous = {"PostgresClusterStatus": "Running"}
-    facts = StatusFacts(observed(members, spec=spec), Plan(KEY), len(members), previous=previous)
+    cluster = make_cluster(members, spec=spec)
+    facts = StatusFacts(cluster.observed, Plan(KEY), len(members), previous=previous, context=cluster.context)
     conditions = {one["type"]: one for one in derive_status(facts, NOW.isoformat())["conditions"]}
     assert not {"Reconciling", "Stalled"} & conditions.keys(), "a warning must not fail helm --wait"
     return "{status} {reason}: {message}".format(**conditions["Replicating"]) if "Replicating" in conditions else ""

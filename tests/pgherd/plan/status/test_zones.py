@@ -9,7 +9,7 @@ import pytest
 from pgherd.desired.patroni.member_settings import member_settings_change
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status.zones import zone_conditions
-from tests.pgherd.plan.worlds import LEADER, REPLICA, SYNC, One, lines, make_cluster, observed
+from tests.pgherd.plan.worlds import LEADER, REPLICA, SYNC, One, lines, make_cluster
 from tests.support.kube.operation_objects import operation
 
 VOTER = One(role="quorum_standby")
@@ -21,7 +21,8 @@ def zones(letters):
 
 
 def conditions(members, letters, **spec):
-    return list(zone_conditions(replace(observed([LEADER, *members], spec=spec), zones=zones(letters))))
+    cluster = make_cluster([LEADER, *members], spec=spec)
+    return list(zone_conditions(replace(cluster.observed, zones=zones(letters)), cluster.context))
 
 
 @pytest.mark.parametrize(

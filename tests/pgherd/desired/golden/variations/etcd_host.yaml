@@ -20,5 +20,3 @@ StatefulSet/acid-demo:
               SPILO_CONFIGURATION:
                 value:
                   namespace: /pgherd/$(POD_NAMESPACE)/7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-dcs:
-  failsafe_mode: true

@@ -72,5 +72,3 @@ StatefulSet/acid-demo:
                 path: tls.crt
               - key: tls.key
                 path: tls.key
-dcs:
-  failsafe_mode: true

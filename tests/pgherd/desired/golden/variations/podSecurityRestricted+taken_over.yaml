@@ -1,11 +1,11 @@
 Service/acid-demo:
   metadata:
     annotations:
-      pgherd.io/taken-over: 'true'
+      pgherd.io/taken-over: '{}'
 StatefulSet/acid-demo:
   metadata:
     annotations:
-      pgherd.io/taken-over: 'true'
+      pgherd.io/taken-over: '{}'
   spec:
     template:
       spec:

@@ -1,8 +1,8 @@
 Service/acid-demo:
   metadata:
     annotations:
-      pgherd.io/taken-over: 'true'
+      pgherd.io/taken-over: '{}'
 StatefulSet/acid-demo:
   metadata:
     annotations:
-      pgherd.io/taken-over: 'true'
+      pgherd.io/taken-over: '{}'
