@@ -21,17 +21,13 @@ spec:
   postgresql:
     version: "18"
     tuning: auto
-  # The recommended settings. A replica has every commit, and replaces a dead primary within seconds.
   patroni:
-    synchronous_mode: true
-    failsafe_mode: true
     # Production uses shorter timeouts, for lost nodes. On one busy machine, they would only cause needless failovers.
     ttl: 30
     loop_wait: 2
     retry_timeout: 10
   synchronousTimeoutSeconds: 20
   spreadMembers: false  # one machine has no zones
-  enableServerCertificate: true
   connectionPooler:
     startupOptions: refuse
     resources:

@@ -9,8 +9,7 @@ spec:
   numberOfInstances: 3
   deletionProtection: true
   spreadMembers: true
-  patroni: {synchronous_mode: true, failsafe_mode: true, ttl: 20, loop_wait: 1, retry_timeout: 3}
-  synchronousTimeoutSeconds: 4
+  patroni: {ttl: 20, loop_wait: 1, retry_timeout: 3}
   volume: {size: 10Gi, maxSize: 100Gi}
   resources:
     requests: {cpu: 100m, memory: 1Gi}
@@ -21,7 +20,6 @@ spec:
     retain: 14
     recover: true
   enableBackupProof: true
-  enableServerCertificate: true
   enableConnectionPooler: true
   connectionPooler:
     startupOptions: refuse

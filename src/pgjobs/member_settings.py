@@ -18,6 +18,8 @@ ACCESS_RULES = "access_rules"
 """A :class:`pgjobs.access_rules.Replacement`."""
 STOP_AT = "stop_at"
 """Time in ISO 8601 before which a standby leader stops its replay."""
+KEPT_DEFAULTS = "kept_defaults"
+"""The earlier defaults that the cluster keeps. Each backup has a copy, which the report of a recovery repeats."""
 
 KNOWS_TAG = "settings"
 """Tag of a member whose image reads the section."""

@@ -22,18 +22,12 @@ from pgherd.client.manifests.files import postgresqls
 from pgherd.client.manifests.offline import offline_context, unseen, written_context
 from pgherd.client.session import Session
 from pgherd.client.settings import Settings, defaults, of_cluster, of_file
+from pgherd.client.views.defaults import read_origin, with_cluster_defaults
 from pgherd.desired.context import Context
-from pgherd.desired.defaults import with_defaults
-from pgherd.desired.inheritance import with_inheritance
-from pgherd.desired.store_situation import store_choice
 from pgherd.errors import Forbidden, ManifestError, PgherdError
-from pgherd.facts.key import Key
-from pgherd.facts.observed import Observed
-from pgherd.facts.view import View
 from pgherd.plan.configuration_change import Consequence, Disruption, consequence
 from pgherd.plan.context import certificate_needs_no_group
 from pgherd.plan.steps import describe_impact
-from pgherd.plan.takeover import was_taken_over
 from pgherd.planning.options import AT_START, differing
 from pgherd.planning.passes import require_usable
 
@@ -136,46 +130,20 @@ def _reader(session: Session, named: NamedObjectsReader) -> Contexts:
     async def context(manifest: Postgresql, config: OperatorConfiguration) -> Context:
         backup = bool(manifest.spec.enable_logical_backup)
         named_objects = await named.read(manifest.metadata.namespace or "default", config, backup=backup)
-        observed = await _seen(session, manifest)
+        observed = await read_origin(session, manifest)
         built = replace(
             written_context(manifest, config, named_objects.infrastructure_roles),
             pod_version=observed.pod_version,
             statefulset_exists=bool(manifest.state),
-            taken_over=was_taken_over(observed),
             certificate_needs_no_group=certificate_needs_no_group(observed),
             infrastructure_roles_unread=named_objects.roles_unread,
             pod_configmap=named_objects.pod_configmap,
             pod_secret_keys=named_objects.pod_secret_keys,
             backup_secret_keys=named_objects.backup_secret_keys,
         )
-        built = with_inheritance(observed, built)
-        if observed.store is not None:
-            built = replace(built, store_choice=store_choice(observed, built))
-        return with_defaults(built)
+        return with_cluster_defaults(observed, built)
 
     return context
-
-
-async def _seen(session: Session, manifest: Postgresql) -> Observed:
-    """Read the objects that show the pods' version, their store and which operator created them.
-
-    Missing objects are omitted. Forbidden ones are reported.
-    """
-    from pgherd.facts.patroni_state import StateKey
-    from pgherd.kube.resources import CONFIG_MAPS, SERVICES, STATEFUL_SETS, Ref
-    from pgherd.observe.patroni_state import object_name, read_patroni_state
-
-    key = Key(manifest.metadata.namespace or "default", manifest.metadata.name)
-    children: dict[str, dict[str, View]] = {}
-    state = CONFIG_MAPS.at(key.namespace, object_name(key.name, StateKey.CONFIG))
-    refs: tuple[Ref[Any], ...] = (STATEFUL_SETS.at(*key), SERVICES.at(*key), state)
-    for ref in refs:
-        try:
-            if (child := await session.kube.find(ref)) is not None:
-                children[ref.resource.kind] = {ref.name: child}
-        except Forbidden as refusal:
-            session.unread.add(str(ref), refusal)
-    return Observed(key, None, manifest, children, patroni_state=read_patroni_state(key.name, children))
 
 
 async def _consequences(

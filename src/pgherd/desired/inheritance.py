@@ -32,14 +32,16 @@ from pgherd.facts.inheritance import (
     Inheritance,
     Kept,
     KeptOption,
-    recorded_defaults,
+    record_with_defaults,
     recorded_inheritance,
 )
 from pgherd.facts.observed import Observed
+from pgherd.facts.recovery_review import recovery_reports
 from pgherd.facts.services import Service
 from pgherd.facts.view import View, fields
 from pgherd.facts.workloads import CronJob, Deployment, StatefulSet
 from pgjobs.keys import TAKEN_OVER
+from pgjobs.member_settings import KEPT_DEFAULTS
 
 _MEMBER_AMOUNTS = {
     "postgres_pod_resources.default_cpu_request": ("requests", "cpu", "100m"),
@@ -65,16 +67,16 @@ _LOAD_BALANCER = "load_balancer."
 def with_inheritance(observed: Observed, ctx: Context) -> Context:
     """Return the context with the inheritance, and with the kept values in its configuration."""
     inherited = _from_objects(observed, ctx) if _is_being_adopted(observed) else _recorded(observed)
-    inherited = msgspec.structs.replace(inherited, defaults=_kept_defaults(observed, ctx))
     if Kept.OPTIONS.is_given_up(ctx.annotations):
         inherited = msgspec.structs.replace(inherited, options={})
     if Kept.TEMPLATE.is_given_up(ctx.annotations):
         inherited = Inheritance(
             is_recorded=inherited.is_recorded,
-            defaults=inherited.defaults,
             options=inherited.options,
             pooler_has_auth_type=inherited.pooler_has_auth_type,
         )
+    earlier = _earlier_defaults(observed, ctx)
+    inherited = msgspec.structs.replace(inherited, defaults=earlier.defaults, recovered_at=earlier.recovered_at)
     kept = {
         path: option.value
         for path, option in inherited.options.items()
@@ -105,15 +107,21 @@ def _recorded(observed: Observed) -> Inheritance:
     return next((recorded_inheritance(text) for text in records if text), NOTHING_INHERITED)
 
 
-def _kept_defaults(observed: Observed, ctx: Context) -> tuple[str, ...]:
-    """Return the earlier defaults of the cluster. Without its other objects, its volumes tell."""
+def _earlier_defaults(observed: Observed, ctx: Context) -> Inheritance:
+    """Return a record with the earlier defaults. A recreated cluster takes them from its claims or its backup."""
     if _is_being_adopted(observed):
-        return tuple(EarlierDefault)
+        return Inheritance(defaults=tuple(EarlierDefault))
     carriers = _carriers(observed)
-    recorded = recorded_defaults(view.metadata.annotations for view in carriers or observed.claims.values())
-    if recorded is None:
-        return _migrated(ctx) if carriers else ()
-    return recorded
+    record = record_with_defaults(view.metadata.annotations for view in carriers or observed.claims.values())
+    if record.defaults is None:
+        return Inheritance(defaults=_migrated(ctx) if carriers else ())
+    report = next((one for one in recovery_reports(observed) if KEPT_DEFAULTS in one), None)
+    if report is None or record.defaults or record.recovered_at:
+        return record
+    found = report[KEPT_DEFAULTS] if isinstance(report[KEPT_DEFAULTS], list) else _migrated(ctx)
+    # The recovered members have started with a certificate.
+    defaults = tuple(str(one) for one in found if one != EarlierDefault.NO_CERTIFICATE)
+    return Inheritance(defaults=defaults, recovered_at=str(report.get("at")))
 
 
 def _migrated(ctx: Context) -> tuple[str, ...]:

@@ -57,6 +57,8 @@ class Inheritance(msgspec.Struct, frozen=True, gc=False, rename="camel", omit_de
         the cluster was adopted with a record. It keeps its store and the kind of its password hashes.
     ``defaults``
         the :class:`EarlierDefault` values that it keeps. None in a record of 0.4.0 or earlier, and without a record.
+    ``recovered_at``
+        time of the recovery from whose backup it has taken ``defaults``.
     ``options``
         by the path of the option.
     ``auth_host``, ``bootstrap_users``
@@ -71,6 +73,7 @@ class Inheritance(msgspec.Struct, frozen=True, gc=False, rename="camel", omit_de
 
     is_recorded: bool = False
     defaults: tuple[str, ...] | None = None
+    recovered_at: str = ""
     options: dict[str, KeptOption] = {}
     auth_host: str = ""
     bootstrap_users: dict[str, dict[str, str | list[str]]] = {}
@@ -99,8 +102,7 @@ def recorded_inheritance(text: str) -> Inheritance:
         return NOTHING_INHERITED
 
 
-def recorded_defaults(annotated: Iterable[Mapping[str, str]]) -> tuple[str, ...] | None:
-    """Return the earlier defaults from the first of these objects' annotations that records them."""
+def record_with_defaults(annotated: Iterable[Mapping[str, str]]) -> Inheritance:
+    """Return the first record in these objects' annotations that names the earlier defaults."""
     records = (one[key] for one in annotated for key in (TAKEN_OVER, INHERITANCE) if key in one)
-    defaults = (recorded_inheritance(text).defaults for text in records)
-    return next((one for one in defaults if one is not None), None)
+    return next((one for one in map(recorded_inheritance, records) if one.defaults is not None), NOTHING_INHERITED)

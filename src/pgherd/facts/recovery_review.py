@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from pgherd.facts.observed import Observed
 from pgjobs.keys import RECOVERY_REVIEWED
 
@@ -14,3 +17,9 @@ def is_reviewed(observed: Observed, at: str) -> bool:
 def review_command(observed: Observed, at: str) -> str:
     key = observed.key
     return f"kubectl annotate --overwrite -n {key.namespace} postgresql {key.name} {RECOVERY_REVIEWED}={at}"
+
+
+def recovery_reports(observed: Observed) -> list[Mapping[str, Any]]:
+    """Return what the members report about their last recovery from an archive."""
+    tags = (one.member.tags.get("recovered") for one in observed.instances if one.member is not None)
+    return [tag for tag in tags if isinstance(tag, Mapping)]

@@ -64,7 +64,7 @@ def fields() -> Fields:
 
 def explain(path: str, defaults: Mapping[str, tuple[str, str]] | None = None) -> Explanation:
     """Explain a path. ``defaults`` are those of a configuration that applies instead of the built-in ones, in the form
-    of ``Fields.options``.
+    of ``Fields.options``. They may also name the fields for which one cluster keeps an earlier default.
 
     Raises KeyError with a message that names the nearest path that exists.
     """
@@ -182,6 +182,8 @@ def _default(kind: str, keys: list[str], required: bool, defaults: Mapping[str, 
     if kind == "OperatorConfiguration" and option in defaults:
         value, origin = defaults[option]
         return value, origin
+    if kind == "postgresql" and path in defaults:
+        return defaults[path]
     if kind == "postgresql" and path in fields().inherited:
         option = fields().inherited[path]
         value, origin = defaults[option]

@@ -9,7 +9,7 @@ access#log-in-as-yourself: personal temporary credentials, audit who, short-live
 access#rotate-a-password: change reset password, credentials rotation, leaked, vault external secrets
 applications: gitea synapse mlflow jupyterhub unleash, self-hosted software
 availability: ha, automatic failover, how many replicas, patroni leader election
-availability#choose-a-replication-mode: synchronous asynchronous sync replication, quorum, zero data loss, rpo, durability
+availability#replication-modes: synchronous asynchronous sync replication, quorum, zero data loss, rpo, durability
 availability#survive-the-loss-of-a-zone: multi-az, anti-affinity, topology spread, different nodes, autoscaling hpa
 availability#how-long-a-failover-takes: failover time downtime rto, primary crashes dies goes down, faster
 availability#member-failures: split brain, replica broken, timeline diverged, pg_rewind, crash

@@ -9,10 +9,10 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import chain
 
+from pgherd.client.views.configuration_table import parameter_cost, short
 from pgherd.fields.costs import cost_of
 from pgherd.fields.explanation import explain
 from pgherd.ui import database_fields
-from pgherd.ui.configuration_table import parameter_cost, short
 from pgherd.ui.manifest_text import value_at, with_value
 
 FIELD, BEFORE = "field:", "before:"

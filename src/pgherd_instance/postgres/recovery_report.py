@@ -18,10 +18,10 @@ TAG, FILE = "recovered", "pgherd.recovered"
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 
-def write(data: Path, message: str, *, is_complete: bool = True) -> None:
-    """Log and store the report. Without ``is_complete``, the archive may have later commits."""
+def write(data: Path, message: str, *, is_complete: bool = True, **facts: object) -> None:
+    """Log and store the report, with ``facts`` for the operator. Without ``is_complete``, commits may be missing."""
     logger.info("%s", message)
-    report = {"at": f"{datetime.now(UTC):{_TIME}}", "message": message, "complete": is_complete}
+    report = {"at": f"{datetime.now(UTC):{_TIME}}", "message": message, "complete": is_complete, **facts}
     whole_files.write_durably(data / FILE, json.dumps(report))
 
 

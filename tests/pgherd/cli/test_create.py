@@ -60,12 +60,16 @@ def test_the_lock_is_short_only_where_that_is_safe(assignment: str) -> None:
     assert "ttl" not in spec(assignment).get("patroni", {})
 
 
-def test_a_standby_cluster_keeps_its_commits_after_its_promotion() -> None:
-    assert spec("standby.standby_host=source")["patroni"] == {"synchronous_mode": True, "failsafe_mode": True}
+def test_only_a_cluster_that_keeps_an_earlier_default_is_advised_to_replace_it() -> None:
+    kept = {"spec.patroni.synchronous_mode", "spec.enableServerCertificate"}
+    assert [one.fields for one in missing(spec("deletionProtection=true"), kept)] == [
+        {"patroni.synchronous_mode": True},
+        {"enableServerCertificate": True},
+    ]
 
 
 def test_a_short_lock_without_synchronous_mode_still_warns(capsys: pytest.CaptureFixture[str]) -> None:
-    show("acid-shop", "", Choices(fields={"patroni": {"synchronous_mode": None, "ttl": 10}}))
+    show("acid-shop", "", Choices(fields={"patroni": {"synchronous_mode": False, "ttl": 10}}))
     assert "spec.patroni.ttl: is short" in capsys.readouterr().err
 
 

@@ -38,7 +38,11 @@ def claim(**annotations):
 
 def test_a_new_cluster_is_synchronous_from_its_first_start_and_has_a_certificate():
     ctx = new()
-    assert bootstrap_dcs(ctx) == {"synchronous_mode": True, "failsafe_mode": True}
+    assert bootstrap_dcs(ctx) == {
+        "synchronous_mode": True,
+        "failsafe_mode": True,
+        "postgresql": {"pgherd": {"kept_defaults": []}},
+    }
     assert configuration_patch(ctx, {})["postgresql"] == {"pgherd": {"synchronous_timeout": 4}}
     assert makes_certificate(ctx.postgresql, ctx.config)
 
@@ -66,7 +70,7 @@ def test_standbys_that_the_manifest_names_are_not_replaced():
 def test_a_cluster_of_0_4_becomes_synchronous_without_a_restart():
     cluster = of_0_4()
     made = plan_cluster(cluster)
-    assert "patch dynamic configuration (synchronous_mode, postgresql.pgherd.synchronous_timeout)" in effects(made)
+    assert any(one.startswith("patch dynamic configuration (synchronous_mode, ") for one in effects(made))
     assert {step.impact for step in made.steps} <= {Impact.NONE, Impact.RELOAD}
     ctx = context(cluster.observed, BUILT_IN)
     assert configuration_patch(ctx, {})["failsafe_mode"] is True
@@ -100,3 +104,14 @@ def test_a_cluster_that_is_created_again_on_its_volumes_keeps_its_defaults():
 def test_the_record_survives_the_loss_of_one_object():
     cluster = make_cluster([LEADER, SYNC], is_plain=True, without=[f"StatefulSet/{KEY.name}"])
     assert cluster.context.inherited.defaults == ()
+
+
+@pytest.mark.parametrize(
+    ("in_backup", "kept"),
+    [([], ()), (["asynchronous", "no-certificate"], ("asynchronous",)), (None, ("transaction-pooling",))],
+)
+def test_a_recovery_keeps_the_defaults_of_its_backup(in_backup, kept):
+    """A backup of 0.4.0 names none."""
+    report = {"at": "2026-03-02T11:00:00Z", "kept_defaults": in_backup}
+    cluster = make_cluster([LEADER.but(tags={"recovered": report}), SYNC], spec=POOLED, is_plain=True)
+    assert cluster.context.inherited.defaults == kept

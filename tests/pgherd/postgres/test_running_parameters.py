@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from pgherd.client.views.configuration_table import HIDDEN, of_server
 from pgherd.client.views.parameters import QUERY, RunningValue
 from pgherd.postgres.connection import Connection
-from pgherd.ui.configuration_table import HIDDEN, of_server
 
 
 async def test_each_parameter_has_its_running_value_and_origin(conn: Connection) -> None:

@@ -11,9 +11,9 @@ from types import SimpleNamespace
 import pytest
 
 from pgherd.client.recovery.timestamps import read_time
+from pgherd.client.views.configuration_table import of_manifest
 from pgherd.facts.key import Key
 from pgherd.ui.clock import clock_of
-from pgherd.ui.configuration_table import of_manifest
 from pgherd.ui.permissions import Offers
 from pgherd.ui.rendering import TEMPLATES, in_namespace, short_source, whole_words
 

@@ -43,14 +43,21 @@ def validate(
 
 
 def explain(
+    context: typer.Context,
     path: Annotated[str, typer.Argument(help="A field, such as postgresql.spec.patroni.ttl, or an option.")],
     config: Config = "",
+    cluster: Annotated[str, typer.Option("--cluster", help="Show this cluster's value, and where it comes from.")] = "",
     output: Output = Format.TABLE,
 ) -> None:
     """Show the type, default and change impact of a field or option."""
     from pgherd.cli import explain as explain_
 
-    explain_.show(path, config, output)
+    if cluster and config:
+        raise typer.BadParameter("a cluster has its operator's configuration. Omit --config", param_hint="--cluster")
+    if cluster:
+        run(explain_.show_in_cluster(context.obj, cluster, path, output))
+    else:
+        explain_.show(path, config, output)
 
 
 def schema(kind: Annotated[str, typer.Argument(help="A kind, such as postgresql or PostgresDatabase.")]) -> None:

@@ -1,15 +1,16 @@
 """The recommended settings, for new manifests and as advice on existing ones. Pure.
 
-They are not defaults, because a manifest must mean the same whenever it is applied. A field that a manifest sets, even
-to false, is the user's decision and stays.
+Each has a cost that does not suit every cluster, so it is no default. A cluster that keeps an earlier default is also
+advised to take today's. A field that a manifest sets, even to false, is the user's decision and stays.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
+from pgherd.api.manifest.server import SYNCHRONOUS_TIMEOUT_SECONDS
 from pgherd.client.objects import at_path
 from pgherd.facts.merge_patch import merged
 
@@ -29,16 +30,12 @@ class Recommendation:
     suits: Callable[[Spec], bool] = lambda _: True
     needs_consent: bool = False
     """True if a new manifest gets it only on request."""
+    is_default: bool = False
+    """True if only a cluster that keeps an earlier default lacks it."""
 
 
 def _has_replicas(spec: Spec) -> bool:
     return bool(spec.get("numberOfInstances", 0) > 1)
-
-
-def _keeps_commits(spec: Spec) -> bool:
-    """True unless the cluster has no replica, or declines a setting that a safe failover needs."""
-    is_declined = False in (at_path(spec, "patroni.synchronous_mode"), at_path(spec, "patroni.failsafe_mode"))
-    return _has_replicas(spec) and not is_declined
 
 
 def _may_fail_over_early(spec: Spec) -> bool:
@@ -46,7 +43,8 @@ def _may_fail_over_early(spec: Spec) -> bool:
 
     Patroni ignores synchronous mode in a standby cluster.
     """
-    return _keeps_commits(spec) and not spec.get("standby")
+    is_declined = False in (at_path(spec, "patroni.synchronous_mode"), at_path(spec, "patroni.failsafe_mode"))
+    return _has_replicas(spec) and not is_declined and not spec.get("standby")
 
 
 def _has_pooler(spec: Spec) -> bool:
@@ -59,20 +57,18 @@ RECOMMENDATIONS = (
         {
             "patroni.synchronous_mode": True,
             "patroni.failsafe_mode": True,
-            "patroni.ttl": TTL,
-            "patroni.loop_wait": 1,
-            "patroni.retry_timeout": 3,
-            "synchronousTimeoutSeconds": 4,
+            "synchronousTimeoutSeconds": SYNCHRONOUS_TIMEOUT_SECONDS,
         },
-        "Failover is not set up to take only seconds and keep every commit.",
-        "each commit waits for a replica, and a stalled member loses its role sooner; see docs/availability.md",
-        _may_fail_over_early,
+        "A failover can lose commits.",
+        "each commit waits for a replica; see docs/availability.md",
+        lambda spec: _has_replicas(spec) and at_path(spec, "patroni.synchronous_mode") is not False,
+        is_default=True,
     ),
     Recommendation(
-        {"patroni.synchronous_mode": True, "patroni.failsafe_mode": True},
-        "After its promotion, this standby cluster could lose commits in a failover.",
-        "after the promotion, each commit waits for a replica; see docs/availability.md",
-        lambda spec: _keeps_commits(spec) and bool(spec.get("standby")),
+        {"patroni.ttl": TTL, "patroni.loop_wait": 1, "patroni.retry_timeout": 3},
+        "A lost node or a stalled replica pauses the writes for longer than necessary.",
+        "needs synchronous mode, and a stalled member loses its role sooner; see docs/availability.md",
+        _may_fail_over_early,
     ),
     Recommendation(
         {"postgresql.tuning": "auto"},
@@ -90,6 +86,7 @@ RECOMMENDATIONS = (
         "The manifest asks for no certificate with which clients can verify the server.",
         "restarts the members and poolers",
         lambda spec: not at_path(spec, "tls.secretName"),
+        is_default=True,
     ),
     Recommendation(
         {"connectionPooler.startupOptions": "refuse"},
@@ -112,10 +109,17 @@ RECOMMENDATIONS = (
 )
 
 
-def missing(spec: Spec) -> Iterator[Recommendation]:
-    """Yield the recommendations that suit the cluster, each with only the fields that it leaves unset."""
+def missing(spec: Spec, kept: Container[str] = ()) -> Iterator[Recommendation]:
+    """Yield the recommendations that suit the cluster, each with only the fields that it lacks.
+
+    ``kept`` has the paths of the fields for which it keeps an earlier default, such as ``spec.patroni.failsafe_mode``.
+    """
     for one in RECOMMENDATIONS:
-        unset = {path: value for path, value in one.fields.items() if at_path(spec, path) is None}
+        unset = {
+            path: value
+            for path, value in one.fields.items()
+            if at_path(spec, path) is None and (not one.is_default or f"spec.{path}" in kept)
+        }
         if unset and one.suits(spec):
             yield replace(one, fields=unset)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
@@ -14,11 +14,11 @@ from pgdiagnosis.care import Advice
 from pgdiagnosis.causes import set_field
 from pgherd.api.quantity import parse
 from pgherd.client.manifests.recommended import missing
-from pgherd.client.objects import Object, at_path, controller_id
+from pgherd.client.objects import Object, at_path
 from pgherd.client.queries import json_values
 from pgherd.client.session import Session
-from pgherd.client.settings import of_cluster
 from pgherd.client.views.dangers import read_database_dangers, read_slot_dangers
+from pgherd.client.views.defaults import read_defaults
 from pgherd.client.views.members import CONTAINER, Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.performance import current_statements, named
@@ -70,30 +70,29 @@ async def read_care(session: Session, name: str) -> Care:
         found.advice = [*map(care.for_the_source, found.advice)]
     found.advice.sort(key=lambda advice: TOPICS.index(advice.topic))
     found.tables = sorted((table for table in found.tables if table.size), key=lambda one: -one.size)[:TABLES_SHOWN]
-    inherited = await _inherited(session, resource)
+    spec = resource["spec"]
     if CLONE_UNTIL in (resource["metadata"].get("annotations") or {}):
-        inherited = {**inherited, "deletionProtection": False}  # a temporary clone refuses it
-    found.recommended = list(on_settings(name, {**inherited, **resource["spec"]}))
+        spec = {"deletionProtection": False, **spec}  # a temporary clone refuses it
+    found.recommended = list(on_settings(name, spec, await _kept_defaults(session, resource, found)))
     versions = await read_versions(session, members)
     found.outdated = on_age(versions.of_members)
     found.unseen += versions.unseen
     return found
 
 
-def on_settings(name: str, spec: Mapping[str, Any]) -> Iterator[Advice]:
+def on_settings(name: str, spec: Mapping[str, Any], kept: Container[str] = ()) -> Iterator[Advice]:
     """Offer the recommended settings that a cluster lacks, each with its cost."""
-    for one in missing(spec):
+    for one in missing(spec, kept):
         assignments = " ".join(f"{path}={'true' if value is True else value}" for path, value in one.fields.items())
         yield Advice("recommended", one.risk, named(set_field(assignments, one.cost), name))
 
 
-async def _inherited(session: Session, resource: Object) -> dict[str, bool]:
-    """Return the recommended fields that the operator's options turn on; none if these cannot be read."""
+async def _kept_defaults(session: Session, resource: Object, found: Care) -> frozenset[str]:
     try:
-        settings = await of_cluster(session, "", controller_id(resource), resource["metadata"]["name"])
-    except PgherdError:
-        return {}
-    return {"enableServerCertificate": True} if settings.config.enable_server_certificates else {}
+        return (await read_defaults(session, resource)).kept
+    except PgherdError as error:
+        found.unseen.append(f"the cluster's defaults: {error}")
+        return frozenset()
 
 
 async def _add(found: Care, subject: str, advice: AsyncIterator[Advice | str]) -> None:

@@ -9,7 +9,15 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.facts.member_settings import present_settings
 from pgjobs.access_rules import Replacement
-from pgjobs.member_settings import ACCESS_RULES, CERTIFICATE_ROLES, SECTION, STOP_AT, SYNCHRONOUS_TIMEOUT, ZONES
+from pgjobs.member_settings import (
+    ACCESS_RULES,
+    CERTIFICATE_ROLES,
+    KEPT_DEFAULTS,
+    SECTION,
+    STOP_AT,
+    SYNCHRONOUS_TIMEOUT,
+    ZONES,
+)
 
 
 def member_settings_change(ctx: Context, effective: Mapping[str, Any]) -> dict[str, Any]:
@@ -18,6 +26,7 @@ def member_settings_change(ctx: Context, effective: Mapping[str, Any]) -> dict[s
     desired = {
         ACCESS_RULES: Replacement(ctx.access_rules, list(ctx.replaced_rules)).setting,
         CERTIFICATE_ROLES: certificate_roles(ctx) or None,
+        KEPT_DEFAULTS: list(ctx.inherited.defaults) if ctx.inherited.defaults else present.get(KEPT_DEFAULTS),
         STOP_AT: _stop(ctx, present.get(STOP_AT)),
         SYNCHRONOUS_TIMEOUT: ctx.postgresql.spec.synchronous_timeout_seconds,
         ZONES: _zones(ctx, present.get(ZONES) or {}),

@@ -2,27 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
-from pgherd.facts.recovery_review import is_reviewed, review_command
+from pgherd.facts.recovery_review import is_reviewed, recovery_reports, review_command
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.status.backups import StoredStatus
 
-RECOVERED, NAMESAKES = "recovered", "namesakes"
+NAMESAKES = "namesakes"
 
 
 def recovery_conditions(observed: Observed, previous: StoredStatus) -> Iterator[DerivedCondition]:
     """Yield ``Recovered`` with the newest report. It describes a past event, so it outlasts the member that made it."""
     kind = ConditionType.RECOVERED
-    tags = (one.member.tags.get(RECOVERED) for one in observed.instances if one.member is not None)
     reports = [
-        (str(tag.get("at")), tag.get("complete") is True, str(tag.get("message")))
-        for tag in tags
-        if isinstance(tag, Mapping)
+        (str(tag.get("at")), tag.get("complete") is True, str(tag.get("message"))) for tag in recovery_reports(observed)
     ]
     reports += [
         (known["lastTransitionTime"], known["status"] == "True", known["message"])

@@ -5,14 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from pgherd.api.reference.fields import option_defaults
-from pgherd.client.objects import at_path, conditions_of, controller_id
-from pgherd.client.settings import of_cluster
+from pgherd.client.objects import at_path, conditions_of
+from pgherd.client.views.configuration_table import Setting, of_manifest, of_parameters, of_server, with_tuning
+from pgherd.client.views.defaults import read_defaults
 from pgherd.client.views.members import Members, dynamic_configuration, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.parameters import running_parameters
 from pgherd.facts.unknown import Unknown
-from pgherd.ui.configuration_table import Setting, of_manifest, of_parameters, of_server, with_tuning
 from pgherd.ui.page_request import Page, PageRequest
 
 
@@ -20,9 +19,9 @@ async def configuration(request: PageRequest) -> Page:
     """Show manifest fields and PostgreSQL parameters. The query parameter ``all`` includes unset fields."""
     resource = await find(request.session, request.key.name)
     members = await read_members(request.session, request.key.name)
-    settings = await of_cluster(request.session, "", controller_id(resource), request.key.name)
+    defaults = await read_defaults(request.session, resource)
     spec = resource["spec"]
-    fields = list(of_manifest(spec, option_defaults(settings.config)))
+    fields = list(of_manifest(spec, defaults.values))
     written = (spec.get("postgresql") or {}).get("parameters") or {}
     parameters, unread = await _parameters(request, members, written)
     explained = with_tuning(parameters, at_path(resource, ".status.tuning") or ())
@@ -41,7 +40,7 @@ async def configuration(request: PageRequest) -> Page:
         "pending": [row.name for row in members.rows if row.pending_restart],
         "query": text,
         "everything": everything,
-        "source": settings.source,
+        "source": defaults.source,
         "offers": await request.offers(),
     }
     return Page("configuration.html", content, request.key)

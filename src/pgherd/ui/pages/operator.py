@@ -13,11 +13,11 @@ from pgherd.client.session import Session
 from pgherd.client.settings import Settings, of_cluster
 from pgherd.client.views.checks import CheckState
 from pgherd.client.views.cluster_checks import installation
+from pgherd.client.views.configuration_table import Setting, of_options
 from pgherd.client.views.operators import operators
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.kube.resources import OPERATOR_CONFIGURATIONS
 from pgherd.ui import fleet
-from pgherd.ui.configuration_table import Setting, of_options
 from pgherd.ui.page_request import Page, PageRequest
 
 READ = Right("list", OPERATOR_CONFIGURATIONS)

@@ -151,6 +151,7 @@ DEFAULTS: Mapping[str, Mapping[str, Any]] = {
         "connection_pooler_default_cpu_limit": "1",
         "connection_pooler_default_memory_limit": "100Mi",
     },
-    "configPatroni": {"enable_patroni_failsafe_mode": False},
+    # Failsafe mode is left to pgherd's default, under which only adopted clusters stay without it.
+    "configPatroni": {},
 }
 """The defaults that all releases of the chart share, if they have the option. ``releases`` has the others."""

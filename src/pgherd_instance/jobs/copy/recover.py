@@ -9,6 +9,7 @@ Unlike a clone, the data keeps its major version, and its WAL continues the pred
 from __future__ import annotations
 
 import argparse
+import json
 import logging
 import os
 import time
@@ -35,6 +36,7 @@ from pgherd_instance.jobs.copy.recovery_source import Decision, Sources, record_
 from pgherd_instance.postgres import archive_copy, connection, recovery_report
 from pgherd_instance.postgres.replay_check import ShortReplay
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.member_settings import KEPT_DEFAULTS, SECTION
 
 logger = logging.getLogger(__name__)
 
@@ -96,8 +98,16 @@ def _recover(variables: Mapping[str, str], data: Path, selection: str) -> None:
     _record_successor(decision, Origin({}, selection, decision.source.uid, timeline, major))
     kind, root = "copy" if decision.is_from_copy else "archive", decision.used.namesakes.root(decision.source.uid)
     message = "; ".join(filter(None, (f"continues the {kind} {root}: {report}", decision.note)))
-    recovery_report.write(copy.layout.data, message)
+    recovery_report.write(copy.layout.data, message, kept_defaults=_kept_defaults(copy.layout.data))
     copy.move_into_place()
+
+
+def _kept_defaults(data: Path) -> object:
+    """Return the predecessor's :data:`~pgjobs.member_settings.KEPT_DEFAULTS`; None if its backup has none."""
+    try:
+        return json.loads((data / "patroni.dynamic.json").read_bytes())["postgresql"][SECTION][KEPT_DEFAULTS]
+    except (OSError, ValueError, LookupError):
+        return None
 
 
 def _record_successor(decision: Decision, origin: Origin) -> None:

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from pgherd.client.views.configuration_table import Setting, with_tuning
 from pgherd.client.views.untried import untried
 from pgherd.desired.patroni.dynamic_configuration import configuration_patch
 from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS, amount
@@ -17,7 +18,6 @@ from pgherd.desired.patroni.tuning import GB, MB, MemberSize, image_connections,
 from pgherd.observe.trials import Change
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.status.derive import derive_status, same
-from pgherd.ui.configuration_table import Setting, with_tuning
 from pgherd_instance.config import defaults
 from tests.pgherd.plan.claims import claim
 from tests.pgherd.plan.resizing import ONE, ZERO, Resizing, sized

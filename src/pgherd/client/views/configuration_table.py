@@ -61,10 +61,11 @@ def _below(path: str, values: Mapping[str, Any], defaults: Mapping[str, tuple[st
         if explanation.type == "object" and explanation.fields:
             yield from _below(place, value if isinstance(value, Mapping) else {}, defaults)
         else:
-            yield _setting(place, value, explanation)
+            yield setting_of(place, value, explanation)
 
 
-def _setting(path: str, value: Any, explanation: Explanation) -> Setting:
+def setting_of(path: str, value: Any, explanation: Explanation) -> Setting:
+    """Return a field with its ``value`` in the manifest, or with its default if that is None."""
     decided = value is not None
     return Setting(
         path=path.removeprefix("spec."),
