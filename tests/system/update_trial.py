@@ -1,7 +1,8 @@
 """``make test-update``: the previous release's production example is updated under writes, by ``docs/updating.md``.
 
 The release runs with its own chart, images and command line. It needs a new Kubernetes, because CRDs never return to an
-earlier version. Before the update, the cluster gets a tenant, and previous data from a restore in place.
+earlier version. Before the update, the cluster gets a tenant, and previous data from a restore in place. A second
+cluster has the README's plain manifest.
 """
 
 from __future__ import annotations
@@ -21,10 +22,10 @@ from psycopg.conninfo import make_conninfo
 from pgjobs.keys import KEPT_COPIES
 from tests.pgherd.api.scripts import program
 from tests.support.clients.driver_clients import PROGRAMS, TABLE, Clients, writing
-from tests.support.host.releases import VERSION_0_3
+from tests.support.host.releases import VERSION_0_4
 from tests.support.kube.api_client import eventually
-from tests.support.platform.clusters import Cluster
-from tests.support.platform.kubernetes_platform import version
+from tests.support.platform.clusters import Cluster, plain
+from tests.support.platform.kubernetes_platform import image
 from tests.support.platform.production_site import (
     BUCKET,
     NAME,
@@ -40,13 +41,16 @@ from tests.support.platform.production_site import (
 )
 from tests.support.stores.object_stores import Servers
 
-PREVIOUS, PREVIOUS_VERSION = VERSION_0_3, "0.3.0"
+PREVIOUS, PREVIOUS_VERSION = VERSION_0_4, "0.4.0"
+PREVIOUS_REGISTRY = "previous.example"
+"""Until the next release, this checkout has the same version, so its images would have the same names."""
 OWNER = {"user": "shop_owner_user", "database": "shop"}
 RENEWING = "pooled, a new connection every 50 rows"
 LASTING = "pooled, lasting connections"
 CLIENTS = {RENEWING: ("-pooler", 50), LASTING: ("-pooler", 0), "direct": ("", 0)}
 """Suffix of the Service, and rows per connection. A lasting connection ends with its pod."""
 SESSIONS = 4
+WRITER = ["env", "WRITER_PAUSE=0.2", sys.executable, str(PROGRAMS / "writer.py")]
 ROLLOUT_SECONDS = 900
 TENANT = """
 apiVersion: pgherd.io/v1alpha1
@@ -66,19 +70,20 @@ def previous_checkout() -> Path:
         # With the modes of a checkout, both versions share the cached layers.
         run("git", "-c", "tar.umask=022", "archive", "--output", checkout / "source.tar", PREVIOUS)
         run("tar", "-xf", checkout / "source.tar", "-C", checkout)
+        values = checkout / "charts/pgherd/values.yaml"
+        values.write_text(re.sub(r"(?m)^  registry: .*", f"  registry: {PREVIOUS_REGISTRY}", values.read_text()))
         majors = f"MAJORS={os.environ.get('MAJORS', '18')}"
         run("env", majors, f"PGHERD_KUBERNETES_HOME={STATE / 'update'}", checkout / "images/build.sh")
     return checkout
 
 
 def programs(cluster: Cluster) -> dict[str, tuple[list[str], int]]:
-    writer = ["env", "WRITER_PAUSE=0.2", sys.executable, str(PROGRAMS / "writer.py")]
     login = {"user": OWNER["user"], "dbname": OWNER["database"], "password": cluster.password(OWNER["user"])}
     found = {}
     for name, (suffix, rows_per_connection) in CLIENTS.items():
         cluster.wait_routed(suffix)
         address = make_conninfo(host=cluster.service_address(suffix), sslmode="require", **login)
-        found[name] = ([*writer, address, str(SESSIONS), str(rows_per_connection)], SESSIONS)
+        found[name] = ([*WRITER, address, str(SESSIONS), str(rows_per_connection)], SESSIONS)
     return found
 
 
@@ -104,16 +109,19 @@ def run_block(text: str) -> None:
     say(script + run("env", f"PATH={path}", "sh", "-ec", script))
 
 
-def wait_for_versions(cluster: Cluster, *, members: str, poolers: str) -> None:
+def previous_image(name: str) -> str:
+    return f"{PREVIOUS_REGISTRY}/pgherd/{name}:{PREVIOUS_VERSION}"
+
+
+def wait_for_images(cluster: Cluster, *wanted: str) -> None:
     def images() -> set[str]:
         pods = (pod for pod in cluster.children("pods").values() if pod["status"]["phase"] != "Succeeded")
-        return {pod["spec"]["containers"][0]["image"].rpartition("/")[2] for pod in pods}
+        return {pod["spec"]["containers"][0]["image"] for pod in pods}
 
-    wanted = {f"postgres:{members}", f"pooler:{poolers}"}
     began = time.monotonic()
-    eventually(lambda: images() == wanted, f"the pods have {wanted}", ROLLOUT_SECONDS)
-    cluster.wait_settled(members=3)
-    say(f"the rollout of {sorted(wanted)} took {time.monotonic() - began:.0f} s")
+    eventually(lambda: images() == set(wanted), f"the pods have {wanted}", ROLLOUT_SECONDS)
+    cluster.wait_settled(members=cluster.resource["spec"]["numberOfInstances"])
+    say(f"the rollout of {sorted(wanted)} in {cluster.name} took {time.monotonic() - began:.0f} s")
 
 
 def check_clients(cluster: Cluster, clients: Clients) -> None:
@@ -195,6 +203,31 @@ def return_to_previous_data(cluster: Cluster, checkout: Path) -> None:
     say("the previous data has survived the update and the rollback")
 
 
+def add_plain(cluster: Cluster) -> tuple[Cluster, dict[str, tuple[list[str], int]]]:
+    """Create the plain cluster, and return it with the program of its client."""
+    made = Cluster(cluster.api, "acid-plain")
+    cluster.api.call("POST", made.resources, plain(made.name))
+    made.wait_settled(members=2)
+    assert not made.synchronous()
+    with made.connect(user="shop", database="shop") as session:
+        session.execute(TABLE)
+    login = {"user": "shop", "dbname": "shop", "password": made.password("shop")}
+    address = make_conninfo(host=made.service_address(), sslmode="require", **login)
+    return made, {"plain, direct": ([*WRITER, address, str(SESSIONS), "0"], SESSIONS)}
+
+
+def check_pooler(cluster: Cluster) -> None:
+    """The pooler keeps its mode, but no client sees the settings of another."""
+    origin = run(sys.executable, "-m", "pgherd.cli", "explain", "connectionPooler.mode", "--cluster", NAME)
+    assert "transaction (kept from pgherd 0.4.0" in origin
+    login = {"user": OWNER["user"], "dbname": OWNER["database"], "password": cluster.password(OWNER["user"])}
+    for _ in range(20):
+        with psycopg.connect(host=cluster.service_address("-pooler"), autocommit=True, **login) as session:
+            assert not session.execute("SELECT current_setting('app.tenant', true)").fetchall()[0][0]
+            session.execute("SET app.tenant = 'alice'")
+    say("the pooler keeps transaction mode, and leaks no setting")
+
+
 def update(cluster: Cluster, clients: Clients, checkout: Path) -> None:
     previous_cli = command_of(checkout)
     say(run(*previous_cli, "get", "-A"))
@@ -205,7 +238,7 @@ def update(cluster: Cluster, clients: Clients, checkout: Path) -> None:
 
     run_block("keepUnpublishedImages")
     rows_during = rows(cluster)
-    wait_for_versions(cluster, members=version(), poolers=PREVIOUS_VERSION)
+    wait_for_images(cluster, image("postgres"), previous_image("pooler"))
     after, rows_after = point_in_time(cluster)
     check_clients(cluster, clients)
     assert not clients.each[LASTING].errors
@@ -224,21 +257,30 @@ def main() -> None:
     with Servers(s3_bucket=BUCKET) as servers:
         relay = Relay(servers.variables("s3", "")["AWS_ENDPOINT"])
         with site(STATE / "update", relay, checkout, tenants={"namespaces": ["wiki"]}) as cluster:
-            wait_for_versions(cluster, members=PREVIOUS_VERSION, poolers=PREVIOUS_VERSION)
+            previous = (previous_image("postgres"), previous_image("pooler"))
+            wait_for_images(cluster, *previous)
             eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
             tenant = add_tenant(cluster)
             leave_previous_data(cluster, checkout)
             with cluster.connect(**OWNER) as session:
                 session.execute(TABLE)
-            with writing(programs(cluster), process_of("control-plane")) as clients:
+            second, its_programs = add_plain(cluster)
+            neighbour = process_of("control-plane")
+            with writing(programs(cluster), neighbour) as clients, writing(its_programs, neighbour) as its_clients:
                 update(cluster, clients, checkout)
+                wait_for_images(second, image("postgres"))
+                eventually(second.synchronous, "the plain cluster is synchronous")
+                check_clients(second, its_clients)
                 run_block("connection_pooler_image=\n")
-                wait_for_versions(cluster, members=version(), poolers=version())
+                wait_for_images(cluster, image("postgres"), image("pooler"))
                 check_clients(cluster, clients)
+                check_pooler(cluster)
                 check_tenant(cluster, tenant)
                 run_block("helm rollback")
-                wait_for_versions(cluster, members=PREVIOUS_VERSION, poolers=PREVIOUS_VERSION)
+                wait_for_images(cluster, *previous)
                 check_clients(cluster, clients)
+                wait_for_images(second, previous_image("postgres"))
+                check_clients(second, its_clients)
             assert not clients.each[RENEWING].errors
             check_tenant(cluster, tenant)
             return_to_previous_data(cluster, checkout)

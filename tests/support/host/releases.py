@@ -11,8 +11,8 @@ from pathlib import Path
 from tests.support.host.fetched import fetched
 from tests.support.suite.tiers import refuse_in_quick_tier
 
-RELEASES = ("30bddb0", "01e084f5", "601dad17", "2654055f", "d6fb0826")
-VERSION_0_2, VERSION_0_3 = RELEASES[3:5]
+RELEASES = ("30bddb0", "01e084f5", "601dad17", "2654055f", "d6fb0826", "4b5f90a5")
+VERSION_0_2, VERSION_0_3, VERSION_0_4 = RELEASES[3:6]
 ROOT = Path(__file__).parents[3]
 
 

@@ -38,7 +38,9 @@ CONFIRMING = ("sync_standby", "quorum_standby")
 
 
 def manifest(name: str, **spec: Any) -> dict[str, Any]:
-    """Return a small cluster of two members with short Patroni timings. It is asynchronous unless ``spec`` differs."""
+    """Return a small, asynchronous cluster of two members with short timings. ``patroni=None`` omits those settings."""
+    patroni = spec.pop("patroni", {})
+    settings = {} if patroni is None else {"patroni": {**QUICK, "synchronous_mode": False, **patroni}}
     return {
         "apiVersion": "acid.zalan.do/v1",
         "kind": "postgresql",
@@ -51,7 +53,7 @@ def manifest(name: str, **spec: Any) -> dict[str, Any]:
             "databases": {"foo": "zalando"},
             "postgresql": {"version": "18"},
             **spec,
-            "patroni": {**QUICK, "synchronous_mode": False, **spec.get("patroni", {})},
+            **settings,
         },
     }
 

@@ -36,6 +36,11 @@ SEGMENTS = f"wal_005/{'?' * 24}.lz4"
 UNREADABLE = (psycopg.Error, ApiRefusal, urllib3.exceptions.HTTPError, LookupError, OSError)
 
 
+def patroni_of(spec: dict[str, Any]) -> dict[str, Any]:
+    """Return ``spec.patroni`` with the defaults that the manual promises."""
+    return {"ttl": 30, "synchronous_mode": True, **spec.get("patroni", {})}
+
+
 @dataclass
 class Auditor:
     """``secret_of`` gives the name of a role's Secret, and ``data_of`` the data directory of a pod.
@@ -88,7 +93,7 @@ class Auditor:
             if self.data_of(pod).stat().st_mode & 0o027:
                 yield f"PostgreSQL would refuse the mode of the data directory of {pod}"
             dynamic = self.api.pool.request("GET", f"http://{address}:8008/config").json()
-            if dynamic.get("pause") or dynamic["ttl"] != spec["patroni"]["ttl"]:
+            if dynamic.get("pause") or dynamic["ttl"] != patroni_of(spec)["ttl"]:
                 yield "Patroni's configuration is not the declared one"
             with self._connect(address, "postgres") as session:
                 yield from (f"{pod} could not start: {error}" for (error,) in session.execute(ERRORS_IN_FILES))
@@ -128,7 +133,7 @@ class Auditor:
 
     def _slots(self, spec: dict[str, Any]) -> Iterator[str]:
         """No consumer runs, so each logical slot must still have the message with its name."""
-        for name, slot in (spec["patroni"].get("slots") or {}).items():
+        for name, slot in (patroni_of(spec).get("slots") or {}).items():
             with self._connect(self._service(""), "postgres", slot["database"]) as session:
                 if not _value(session, UNREAD_MESSAGES, name, f"%prefix: {name},%"):
                     yield f"the slot {name} has lost an unread change"
@@ -148,7 +153,7 @@ class Auditor:
             confirming = _value(
                 session, "SELECT count(*) FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')"
             )
-            if spec["patroni"].get("synchronous_mode") and spec["numberOfInstances"] > 1 and not confirming:
+            if patroni_of(spec)["synchronous_mode"] and spec["numberOfInstances"] > 1 and not confirming:
                 yield "commits wait for no replica"
             session.execute("SET synchronous_commit = local")
             session.execute("INSERT INTO audits VALUES (%s)", [mark])

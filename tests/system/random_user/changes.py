@@ -11,6 +11,7 @@ from tests.support.platform.company_admission import mirrored
 from tests.support.platform.localkube_platform import IMAGE
 from tests.support.platform.platforms import broken_invariants, eventually
 from tests.system.random_user.application import ROLE
+from tests.system.random_user.auditor import patroni_of
 from tests.system.random_user.catalog import alone, operation, replicated, running, without_previous_data
 from tests.system.random_user.checks import refused, true_forecast, wait_until_healthy
 from tests.system.random_user.team import Team
@@ -21,7 +22,7 @@ SECRET_TEMPLATES = ("{username}.{cluster}.credentials.{tprkind}.{tprgroup}", "{c
 
 
 def synchronous(team: Team) -> bool:
-    return bool(team.spec["patroni"].get("synchronous_mode"))
+    return bool(patroni_of(team.spec)["synchronous_mode"])
 
 
 # --- members ----------------------------------------------------------------------------------------------------------
@@ -126,7 +127,7 @@ def failover(team: Team) -> None:
         ledger.replace(during, during, ledger.expected(), team.rows())
 
 
-@operation(running, lambda team: team.members == 3 and team.spec["patroni"].get("synchronous_mode") is True)
+@operation(running, lambda team: team.members == 3 and patroni_of(team.spec)["synchronous_mode"] is True)
 def manual_failover(team: Team) -> None:
     """Kill the primary and its synchronous standby, and promote the last member, which may lack the last commits."""
     cluster, ledger = team.cluster, team.application.ledger

@@ -12,6 +12,7 @@ from typing import Any
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import broken_invariants, eventually
 from tests.support.safety.wal_directories import wait_for_own_wal
+from tests.system.random_user.auditor import patroni_of
 from tests.system.random_user.judge import wait_until_sound
 from tests.system.random_user.team import Team
 from tests.system.random_user.versions import CHECKOUT
@@ -51,7 +52,7 @@ def check_step(team: Team) -> None:
 def wait_until_healthy(cluster: Cluster) -> None:
     """Wait for one leader, streaming replicas, no pending restart, and a status that says so."""
     spec = cluster.resource["spec"]
-    needs_synchronous = spec["numberOfInstances"] > 1 and spec["patroni"].get("synchronous_mode")
+    needs_synchronous = spec["numberOfInstances"] > 1 and patroni_of(spec)["synchronous_mode"]
 
     def replicates() -> bool:
         pods = cluster.pods()

@@ -25,13 +25,13 @@ from tests.system.soak_results import KEPT, Results, Run, new_seeds
 
 def run_of(trial: Trial) -> Run:
     kind = "random user, etcd" if trial.start.etcd else "random user"
-    kind += ", recommended" if trial.recommended else ""
+    kind += ", recommended" if trial.recommended else ", plain" if trial.plain else ""
     return Run(kind, trial.seed, len(trial.steps), trial.rows, trial.failure, interruptions=len(trial.interruptions))
 
 
 def run(seed: int, script: Sequence[str] | None, options: argparse.Namespace) -> Trial:
     logs = KEPT / f"user-{seed}"
-    switches = ("etcd", "company", "recommended", "disaster", "interruption", "copy")
+    switches = ("etcd", "company", "recommended", "plain", "disaster", "interruption", "copy")
     variant = {name: getattr(options, name) for name in switches}
     trial = Trial(seed, script, options.released, logs, **variant).run()
     passed = f"seed {seed} passed: {' '.join(trial.steps)}; interrupted: {' '.join(trial.interruptions) or 'nothing'}"
@@ -39,7 +39,7 @@ def run(seed: int, script: Sequence[str] | None, options: argparse.Namespace) ->
     print(outcome, flush=True)  # noqa: T201
     if trial.failure and trial.steps and options.shorten:
         steps = shortest(trial.steps, lambda steps: bool(replace(trial, script=steps, logs=None).run().failure))
-        steps = ["--recommended", *steps] if options.recommended else steps
+        steps = [*(f"--{name}" for name in ("recommended", "plain") if variant[name]), *steps]
         print(f"shortest failing sequence: python {sys.argv[0]} --seed {seed} {' '.join(steps)}", flush=True)  # noqa: T201
     return trial
 
@@ -54,6 +54,7 @@ def main() -> int:
     parser.add_argument("--etcd", action=argparse.BooleanOptionalAction, help="override the seed's choice of the store")
     parser.add_argument("--company", action=argparse.BooleanOptionalAction, help="override its choice of the platform")
     parser.add_argument("--recommended", action="store_true", help="use the recommended settings and a WAL volume")
+    parser.add_argument("--plain", action="store_true", help="leave the replication and the pooler to the defaults")
     parser.add_argument("--copy", action="store_true", help="add a second store, and lose the first in the disaster")
     parser.add_argument("--no-disaster", dest="disaster", action="store_false", help="omit the seed's disaster")
     parser.add_argument("--no-interruption", dest="interruption", action="store_false", help="omit its interruption")

@@ -48,6 +48,7 @@ class Start:
 
     ``released``: the last release creates the cluster. ``company``: the platform imitates a company's cluster.
     ``recommended``: the cluster has the recommended settings and a WAL volume. No seed chooses that.
+    ``plain``: its manifest has no settings for Patroni or the pooler. No seed chooses that either.
     ``spilo``: its data comes from Spilo, with old locales.
     """
 
@@ -61,6 +62,7 @@ class Start:
     etcd: bool
     company: bool = False
     recommended: bool = False
+    plain: bool = False
     spilo: bool = False
 
     @classmethod
@@ -115,6 +117,8 @@ class Start:
             "enableLogicalBackup": True,
             "logicalBackupSchedule": NEVER,
         }
+        if self.plain:
+            return {**{key: value for key, value in spec.items() if key != "connectionPooler"}, "patroni": None}
         return with_recommended({**spec, "walVolume": {"size": "3Gi"}}) if self.recommended else spec
 
 
@@ -134,6 +138,7 @@ class Trial:
     etcd: bool | None = None
     company: bool | None = None
     recommended: bool = False
+    plain: bool = False
     disaster: bool = True
     interruption: bool = True
     copy: bool = False
@@ -151,7 +156,7 @@ class Trial:
         start = Start.of(self.seed, self.etcd, self.company)
         if self.recommended:
             return replace(start, recommended=True, released=False, synchronous_mode=start.synchronous_mode or True)
-        return start
+        return replace(start, plain=True, released=False, synchronous_mode=True) if self.plain else start
 
     def run(self) -> Trial:
         with self.start.platform() as machine:

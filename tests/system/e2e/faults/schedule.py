@@ -57,6 +57,12 @@ class Schedule:
     """Patroni's store is etcd instead of Kubernetes."""
     recommended: bool = False
     """The cluster has the recommended settings and a WAL volume."""
+    plain: bool = False
+    """Its manifest has no settings for Patroni."""
+
+    def as_plain(self) -> Schedule:
+        """Return the same faults for a plain manifest, which must lose no commit."""
+        return replace(self, mode="synchronous", failsafe=True, plain=True)
 
     def as_recommended(self) -> Schedule:
         """Return the same faults for the recommended cluster, which must lose no commit."""
@@ -66,6 +72,7 @@ class Schedule:
         faults = ", ".join(f"{one.kind} {one.victim} {one.seconds:.0f} s" for one in self.faults)
         traits = {
             "recommended": self.recommended,
+            "plain": self.plain,
             "etcd": self.etcd,
             "failsafe": self.failsafe,
             "operator dies": self.operator_dies,

@@ -16,6 +16,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parents[4]))
 
 from pgherd.client.manifests.recommended import TTL
+from pgjobs.image_defaults import IMAGE_SETTINGS
 from tests.support.platform.clusters import QUICK
 from tests.support.platform.platforms import platform
 from tests.system.e2e.faults.schedule import schedule
@@ -25,7 +26,7 @@ from tests.system.soak_results import KEPT, Results, Run, new_seeds
 
 def run_of(result: Result, ttl: int) -> Run:
     planned = result.schedule
-    mode = "recommended" if planned.recommended else planned.mode
+    mode = "recommended" if planned.recommended else "plain" if planned.plain else planned.mode
     return Run(
         f"faults, {mode}{', etcd' if planned.etcd else ''}, ttl {ttl}",
         planned.seed,
@@ -48,16 +49,20 @@ def main(results: Results) -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--ttl", type=int)
     parser.add_argument("--recommended", action="store_true", help="use the recommended settings and a WAL volume")
+    parser.add_argument("--plain", action="store_true", help="use a manifest without settings for Patroni")
     parser.add_argument("--etcd", action="store_true", help="use etcd for all seeds")
     parser.add_argument("seeds", type=int, nargs="*")
     options = parser.parse_args()
-    ttl = options.ttl or (TTL if options.recommended else QUICK["ttl"])
-    with platform({"kubernetes": {"enable_finalizers": True}}, limited=True) as machine:
+    ttl = IMAGE_SETTINGS["ttl"] if options.plain else options.ttl or (TTL if options.recommended else QUICK["ttl"])
+    configuration = {"enable_server_certificates": options.plain, "kubernetes": {"enable_finalizers": True}}
+    with platform(configuration, limited=True) as machine:
         machine.operator.start()
         for seed in options.seeds or new_seeds():
             planned = schedule(seed, etcd=options.etcd)
             if options.recommended:
                 planned = planned.as_recommended()
+            elif options.plain:
+                planned = planned.as_plain()
             print(planned, flush=True)  # noqa: T201
             result = Result(planned)
             try:

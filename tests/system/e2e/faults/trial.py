@@ -56,7 +56,7 @@ def _spec(schedule: Schedule, ttl: int) -> dict[str, Any]:
     spec = {"numberOfInstances": MEMBERS, "volume": VOLUME, "users": {}, "databases": {}}
     if schedule.recommended:
         return recommended(**spec, walVolume={"size": "1Gi"}, patroni={"ttl": ttl})
-    patroni = {**MODES[schedule.mode], "failsafe_mode": schedule.failsafe, "ttl": ttl}
+    patroni = None if schedule.plain else {**MODES[schedule.mode], "failsafe_mode": schedule.failsafe, "ttl": ttl}
     return {**spec, "patroni": patroni, "postgresql": {"version": "18", "parameters": SMALL}}
 
 

@@ -15,7 +15,7 @@ import pytest
 
 from pgherd.cli.local.home import IMAGE
 from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, Shop, managed, new_shop
-from tests.support.host.releases import RELEASES, VERSION_0_2, VERSION_0_3
+from tests.support.host.releases import RELEASES, VERSION_0_2, VERSION_0_3, VERSION_0_4
 from tests.support.kube.operation_objects import ask, begin, ended
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.localkube_platform import LocalkubePlatform, platform
@@ -133,7 +133,7 @@ def test_a_restore_an_upgrade_in_place_and_their_rollbacks(
 
 @mixes
 def test_a_logical_upgrade_and_its_rollback(machine: LocalkubePlatform, operator: str, pods: str) -> None:
-    members = 2 if pods in ("", VERSION_0_3) else 1
+    members = 2 if pods in ("", VERSION_0_3, VERSION_0_4) else 1
     cluster, _ = mixed(machine, operator=operator, pods=pods, postgresql=SERVER, numberOfInstances=members)
     with Writer(cluster) as writer:
         writer.progress()
