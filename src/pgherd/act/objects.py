@@ -12,13 +12,15 @@ from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound, Overloaded
 from pgherd.facts.fingerprint import stamped
 from pgherd.facts.member_volumes import MemberVolumes
+from pgherd.facts.poolers import LABEL as POOLER_LABEL
 from pgherd.facts.secret_owner import claimed_by, other_controller
 from pgherd.facts.services import Service
 from pgherd.facts.view import View
-from pgherd.facts.workloads import PodDisruptionBudget, StatefulSet
+from pgherd.facts.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
 from pgherd.kube import adoption
 from pgherd.kube.client import Kube, Preconditions, Selection
 from pgherd.kube.resources import CLAIMS, PODS, SECRETS, Ref, resource_of
+from pgherd.plan.apply import other_containers
 from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.secrets import without_content
@@ -80,8 +82,27 @@ async def _apply_new(kube: Kube, ref: Ref[Any], manifest: Manifest) -> None:
     try:
         await kube.apply(ref.resource, manifest, absent=True)
     except Conflict:
-        _refuse_others(await kube.find(ref), manifest)
+        current = await kube.find(ref)
+        _refuse_others(current, manifest)
+        if isinstance(current, CronJob | Deployment | StatefulSet):
+            await _clear_other_program(kube, ref, current, manifest)
         await kube.apply(ref.resource, manifest)
+
+
+async def _clear_other_program(
+    kube: Kube, ref: Ref[Any], current: CronJob | Deployment | StatefulSet, manifest: Manifest
+) -> None:
+    """Treat an uncached workload as :func:`pgherd.plan.apply.other_program` does: replace a pooler, refuse the rest."""
+    if not (containers := other_containers(current, manifest)):
+        return
+    if not isinstance(current, Deployment) or POOLER_LABEL not in current.metadata.labels:
+        raise Conflict(
+            f"{manifest['kind']} {current.metadata.namespace}/{current.metadata.name} exists with other containers "
+            f"({containers}); delete it, or rename the cluster",
+            code=409,
+            reason="ForeignObject",
+        )
+    await kube.delete(ref, Preconditions(uid=current.metadata.uid))
 
 
 async def _write_whole(kube: Kube, step: Apply, *, recreate: bool) -> None:

@@ -69,6 +69,11 @@ def other_program(cluster: Cluster, manifest: Manifest) -> str:
     current = cluster.live(manifest)
     if not isinstance(current, CronJob | Deployment | StatefulSet) or current.metadata.ownership or is_foreign(current):
         return ""
+    return other_containers(current, manifest)
+
+
+def other_containers(current: CronJob | Deployment | StatefulSet, manifest: Manifest) -> str:
+    """Name the containers of the workload if the manifest has none of them; empty otherwise."""
     spec = fields(current.spec) if isinstance(current, CronJob) else {"template": fields(current.spec.template)}
     present = _containers(spec)
     return ", ".join(sorted(present)) if present.isdisjoint(_containers(manifest["spec"])) else ""

@@ -53,6 +53,33 @@ async def test_a_renamed_label_takes_no_service_from_its_pods(kube: Kube, kind: 
     await objects.apply(kube, Apply(reason="it does not exist", manifest=old))
 
 
+def workload(kind: str, namespace: str, container: str, labels: dict[str, str]) -> dict[str, Any]:
+    pods = {"metadata": {"labels": {"c": "c"}}, "spec": {"containers": [{"name": container, "image": "i"}]}}
+    spec = {"replicas": 0, "selector": {"matchLabels": {"c": "c"}}, "template": pods}
+    metadata = {"name": "c", "namespace": namespace, "labels": labels}
+    return {"apiVersion": "apps/v1", "kind": kind, "metadata": metadata, "spec": spec}
+
+
+async def test_a_pooler_without_the_cluster_s_label_loses_its_other_program(kube: Kube) -> None:
+    namespace, resource = await new_namespace(kube), resource_of("Deployment")
+    labels = {"application": "db-connection-pooler", "connection-pooler": "c"}
+    await kube.create(resource, workload("Deployment", namespace, "other", labels))
+    ours = workload("Deployment", namespace, "connection-pooler", {**labels, "cluster-name": "c"})
+    await objects.apply(kube, Apply(reason="it does not exist", manifest=ours))
+    live = await kube.get(resource.whole().of(ours))
+    assert [one["name"] for one in live["spec"]["template"]["spec"]["containers"]] == ["connection-pooler"]
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet"])
+async def test_another_program_without_labels_is_left_alone(kube: Kube, kind: str) -> None:
+    namespace, resource = await new_namespace(kube), resource_of(kind)
+    other = await kube.create(resource, workload(kind, namespace, "other", {}))
+    ours = workload(kind, namespace, "ours", {"cluster-name": "c"})
+    with pytest.raises(Conflict, match=r"exists with other containers \(other\); delete it"):
+        await objects.apply(kube, Apply(reason="it does not exist", manifest=ours))
+    assert (await kube.get(resource.of(ours))).spec == other.spec
+
+
 async def test_a_budget_without_our_label_is_seen_when_a_drain_begins(kube: Kube) -> None:
     namespace, surroundings = await new_namespace(kube), Surroundings(kube)
     assert await surroundings.budgets(namespace, fresh=False) == {}
