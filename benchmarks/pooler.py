@@ -1,10 +1,12 @@
 """Throughput through PgBouncer with pgherd's settings, relative to direct connections.
 
-    .venv/bin/python benchmarks/pooler.py [ROUNDS]
+    .venv/bin/python benchmarks/pooler.py [ROUNDS [resets]]
 
 32 pgbench clients read single rows (``-S``). PostgreSQL has little to do, so this is the worst case for a pooler.
 Clients of a pooler's Service always use TLS. The case without TLS shows the cost of PgBouncer itself. Each round runs
 all cases, so that other load affects them equally.
+
+``resets`` measures only the cost of resetting the session after each transaction, relative to leaving it out.
 """
 
 from __future__ import annotations
@@ -111,6 +113,25 @@ def transactions(port: int, sslmode: str, *options: str) -> float:
     return float(found[1]) if found else 0.0
 
 
+def resets(server: Server, rounds: int) -> None:
+    """Print the throughput of transaction mode with the reset, relative to that without it."""
+    loads = {
+        "one read": ("-S", "-M", "simple"),
+        "one prepared read": ("-S", "-M", "prepared"),
+        "five statements with writes": ("-M", "simple"),
+        "five prepared statements with writes": ("-M", "prepared"),
+    }
+    with (
+        pooler(server, {}) as reset,
+        pooler(server, {"CONNECTION_POOLER_EXTRA_SERVER_RESET_QUERY_ALWAYS": "0"}) as kept,
+    ):
+        for name, load in loads.items():
+            options = ("require", *load, "-n", "-c", "8", "-j", "2", "-T", "2")
+            ratios = [transactions(reset, *options) / transactions(kept, *options) for _ in range(rounds)]
+            print(f"{name}: {statistics.median(ratios):.0%} ({min(ratios):.0%} to {max(ratios):.0%})")
+    print(f"load {os.getloadavg()[0]:.1f}")
+
+
 def main() -> None:
     """Print the medians and their ratios to direct connections."""
     rounds = int(sys.argv[1]) if sys.argv[1:] else 5
@@ -120,6 +141,9 @@ def main() -> None:
     through = defaultdict(list)
     with running_server(18, settings, tls=True, login="md5") as server:
         transactions(server.port, "require", "-i", "-q", "-s", "5")
+        if sys.argv[2:] == ["resets"]:
+            resets(server, rounds)
+            return
         for _ in range(rounds):
             for sslmode, kinds in KINDS.items():
                 direct[sslmode].append(transactions(server.port, sslmode, *read))

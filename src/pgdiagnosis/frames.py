@@ -116,11 +116,15 @@ class Standby(Struct, frozen=True):
 
 
 class Pool(Struct, frozen=True, omit_defaults=True):
-    """Clients that wait in the poolers, their longest wait in seconds, and the poolers' busy server connections."""
+    """Clients that wait in the poolers, their longest wait in seconds, and the poolers' busy server connections.
+
+    ``keeps_sessions`` is true in session mode, where each connected client has one of those.
+    """
 
     waiting: int = 0
     longest: float = 0
     servers: int = 0
+    keeps_sessions: bool = False
 
 
 class Horizon(Struct, frozen=True):

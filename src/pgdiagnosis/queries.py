@@ -17,7 +17,7 @@ from pgdiagnosis.frames import Connections, Horizon, Pool, Standby, State
 from pgdiagnosis.sessions import Session
 
 KEPT_GROUPS = 12
-_POOLER = re.compile(r"pgherd pooler waiting=(\d{1,6}) ms=(\d{1,9}) servers=(\d{1,6})")
+_POOLER = re.compile(r"pgherd pooler waiting=(\d{1,6}) ms=(\d{1,9}) (servers|sessions)=(\d{1,6})")
 """The application name by which a pooler reports its queue (:mod:`pgherd_pooler.queue`)."""
 
 CLIENT = "coalesce(nullif(application_name, ''), usename, '')"
@@ -122,11 +122,12 @@ class Server(Struct):
         return (*groups, *([Connections("other applications", "various", others)] if others else []))
 
     def _pool(self) -> Pool:
-        queues = [tuple(map(int, found.groups())) for _, name, _ in self.clients if (found := _POOLER.fullmatch(name))]
+        queues = [found.groups() for _, name, _ in self.clients if (found := _POOLER.fullmatch(name))]
         if not queues:
             return Pool()
-        waiting, milliseconds, servers = zip(*queues, strict=True)
-        return Pool(sum(waiting), max(milliseconds) / 1000, sum(servers))
+        waiting, milliseconds, kinds, servers = zip(*queues, strict=True)
+        longest = max(map(int, milliseconds)) / 1000
+        return Pool(sum(map(int, waiting)), longest, sum(map(int, servers)), "sessions" in kinds)
 
 
 def client_session(pid: int) -> str:

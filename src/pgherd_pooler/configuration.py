@@ -19,6 +19,23 @@ CLIENT_TLS = ("require", "prefer", "allow", "disable", "verify-ca", "verify-full
 EXTRA = "CONNECTION_POOLER_EXTRA_"
 LONGEST_WAIT = 120
 """Seconds after which a waiting client gets the error ``query_wait_timeout``."""
+RESET = (
+    "RESET ALL",
+    "SET LOCAL exit_on_error = on",
+    "CLOSE ALL",
+    "RESET SESSION AUTHORIZATION",
+    "RESET ROLE",
+    "DEALLOCATE ALL",
+    "UNLISTEN *",
+    "SELECT pg_catalog.pg_advisory_unlock_all()",
+    "DISCARD TEMP",
+    "DISCARD SEQUENCES",
+)
+"""Ends a client's session state. PgBouncer notices ``DEALLOCATE ALL``, and prepares the drivers' statements again.
+
+``DISCARD ALL`` would run under the client's own timeouts, and PgBouncer reuses a connection whose reset has failed. So
+the timeouts go first, and an error after that closes the connection.
+"""
 
 
 class SettingError(Exception):
@@ -110,6 +127,11 @@ def pool_mode(environment: Mapping[str, str]) -> str:
     return one_of(environment, "CONNECTION_POOLER_MODE", "transaction", "session", "statement")
 
 
+def keeps_sessions(environment: Mapping[str, str]) -> bool:
+    """True if each client has one server connection until it disconnects."""
+    return pool_mode(environment) == "session"
+
+
 def configuration(environment: Mapping[str, str], files: Files, process: int) -> str:
     """Return ``pgbouncer.ini`` of one process, counted from 1."""
     lines = [f"[{name}]\n" + "".join(f"{key} = {value}\n" for key, value in settings.items())
@@ -145,6 +167,8 @@ def settings(environment: Mapping[str, str], files: Files, together: int) -> dic
     connections = number(environment, "CONNECTION_POOLER_MAX_DB_CONN", 0)
     return {
         "pool_mode": pool_mode(environment),
+        "server_reset_query": "; ".join(RESET),
+        "server_reset_query_always": 1,
         "listen_addr": text(environment, "PGHERD_LISTEN_ADDRESS", "*"),
         "listen_port": number(environment, "CONNECTION_POOLER_PORT", 5432),
         "admin_users": required(environment, "PGUSER"),
@@ -155,7 +179,8 @@ def settings(environment: Mapping[str, str], files: Files, together: int) -> dic
         # Also for the console, where a role that is newer than the user list could not log in otherwise.
         "auth_user": required(environment, "PGUSER"),
         "auth_dbname": "postgres",
-        "auth_query": f'SELECT * FROM "{schema}".user_lookup($1)',  # noqa: S608 - it is quoted
+        # For an unknown login, the function returns a row of nulls, which PgBouncer calls a "bouncer config error".
+        "auth_query": f'SELECT * FROM "{schema}".user_lookup($1) WHERE uname IS NOT NULL',  # noqa: S608 - it is quoted
         "logfile": "",
         "pidfile": "",
         "log_connections": 0,
@@ -166,7 +191,8 @@ def settings(environment: Mapping[str, str], files: Files, together: int) -> dic
         "reserve_pool_size": reserve // together,
         "max_client_conn": max(1, number(environment, "CONNECTION_POOLER_MAX_CLIENT_CONN", 10000) // together),
         "max_db_connections": connections and max(1, connections // together),
-        "idle_transaction_timeout": 600,
+        # A session keeps its connection anyway, and a parallel pg_dump is idle in its transaction for hours.
+        "idle_transaction_timeout": 0 if keeps_sessions(environment) else 600,
         "server_login_retry": 1,
         "server_lifetime": 3600,
         # If the server's node vanishes, a query fails after five idle seconds and three probes. Unacknowledged data

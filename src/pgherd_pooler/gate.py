@@ -23,6 +23,8 @@ tell the servers apart. Images up to 0.2.0 ignore the parameter, and name no con
 Each answer has the header ``Server-Unreachable-Seconds``, which is 0 while the server accepts connections. Images up to
 0.3.0 lack it. If the pod reaches the server and PgBouncer does not, the header ``PgBouncer-Error`` has the cause.
 
+In session mode, a pause queues only new sessions. The others work until their server stops.
+
 Invariant: the gate reopens on its own after the requested time. If the caller dies, clients only wait a little longer.
 
 POST requests are signed with the pooler role's password: ``Authorization: HMAC-SHA256 <nonce> <digest>``. The digest
@@ -45,7 +47,7 @@ from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler
 from urllib.parse import parse_qsl, urlsplit
 
-from pgherd_pooler.configuration import SettingError, flag, pool_mode
+from pgherd_pooler.configuration import SettingError, flag, keeps_sessions
 from pgherd_pooler.listener import Listener
 from pgherd_pooler.pgbouncer import WRITABLE, PgBouncer
 from pgherd_pooler.server import START_TIME, SYSTEM_IDENTIFIER, Answer, State
@@ -56,6 +58,8 @@ PORT = 8008
 MAX_PAUSE = 120.0
 DRAIN_TIMEOUT = 5.0
 """Seconds that running transactions get to finish. The switchover aborts the remaining ones."""
+SESSION_DRAIN_TIMEOUT = 0.5
+"""The same for sessions. It suits clients that connect for one request. The others would stay for hours."""
 POLL_INTERVAL = 0.05
 MAINTENANCE_INTERVAL = 0.4
 """Seconds in which PgBouncer visits each idle server connection. It does so three times a second."""
@@ -103,7 +107,8 @@ class Gate:
     def drain(self) -> bool:
         """Close the server connections of a paused gate. Return True if all transactions have finished in time."""
         began = time.monotonic()
-        while (waited := time.monotonic() - began) < DRAIN_TIMEOUT:
+        timeout = SESSION_DRAIN_TIMEOUT if keeps_sessions(self.pgbouncer.environment) else DRAIN_TIMEOUT
+        while (waited := time.monotonic() - began) < timeout:
             with self._lock, contextlib.suppress(OSError):
                 if self._opens is None:
                     break
@@ -221,9 +226,7 @@ class _Handler(BaseHTTPRequestHandler):
             return
         url = urlsplit(self.path)
         query = dict(parse_qsl(url.query, keep_blank_values=True))
-        if url.path == "/pause" and pool_mode(self.gate.pgbouncer.environment) == "session":
-            self._answer(409, "sessions cannot be paused; use the transaction mode")
-        elif url.path == "/pause":
+        if url.path == "/pause":
             self._pause(float(query.get("seconds") or 15), query.get("until", ""))
         elif url.path == "/prepare":
             self.gate.prepare()

@@ -5,7 +5,7 @@
 * A changed certificate or user list is reloaded (SIGHUP) without affecting clients.
 * A new pod takes no clients that it would have to refuse. It starts anyway after :data:`SERVER_TIMEOUT`.
 * After SIGTERM, the pod serves its clients until they disconnect or its drain time ends. Then it lets transactions
-  finish and closes all connections (PgBouncer's SIGINT). A second SIGTERM stops it at once.
+  finish and closes all connections. A second SIGTERM stops it at once.
 """
 
 from __future__ import annotations
@@ -146,10 +146,13 @@ def supervise(pgbouncer: PgBouncer, watchdog: Watchdog) -> int:
             return status or 0
         now = versions(pgbouncer.files)
         if received in STOP_SIGNALS:
-            pgbouncer.send(signal.SIGINT if not stopping and drain(pgbouncer) else signal.SIGQUIT)
+            if not stopping and drain(pgbouncer):
+                pgbouncer.stop()
+            else:
+                pgbouncer.send(signal.SIGQUIT)
             stopping = True
         elif ended and not stopping:
-            pgbouncer.send(signal.SIGINT)
+            pgbouncer.stop()
             stopping = True
         elif received == signal.SIGHUP or now != seen:
             pgbouncer.send(signal.SIGHUP)

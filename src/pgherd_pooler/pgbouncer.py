@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
 import signal
 import subprocess
@@ -17,6 +18,7 @@ from pgherd_pooler.configuration import (
     configuration,
     extra,
     flag,
+    keeps_sessions,
     number,
     processes,
     real,
@@ -97,6 +99,16 @@ class PgBouncer:
     def send(self, number: signal.Signals) -> None:
         for child in self.children:
             child.send_signal(number)
+
+    def stop(self) -> None:
+        """Let transactions finish, and then exit. SIGINT alone would wait for each idle client in session mode."""
+        if keeps_sessions(self.environment):
+            # The pause keeps a new session from getting a connection that RECONNECT has not marked.
+            self.send(signal.SIGUSR1)
+            for socket in self.sockets:
+                with contextlib.suppress(OSError):
+                    console.run(socket, self.port, "SET server_fast_close = 1", "RECONNECT")
+        self.send(signal.SIGINT)
 
     def changeable(self) -> dict[str, str]:
         """Return the current value of each variable in :data:`CHANGEABLE`."""

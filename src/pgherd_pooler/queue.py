@@ -49,7 +49,8 @@ class QueueReporter:
         # Without a busy server connection, clients wait because the server is down or full.
         if longest < NOTABLE_WAIT or not servers:
             return ""
-        return f"{APPLICATION} waiting={waiting} ms={longest * 1000:.0f} servers={servers}"
+        kind = "sessions" if any(pool["pool_mode"] == "session" for pool in pools) else "servers"
+        return f"{APPLICATION} waiting={waiting} ms={longest * 1000:.0f} {kind}={servers}"
 
     def _report(self, session: Session, queue: str) -> None:
         if queue:

@@ -86,6 +86,12 @@ CASES = {
 }
 
 
+def test_shorter_transactions_do_not_free_a_pool_of_sessions() -> None:
+    cause, *_ = diagnose(quiet(state=replace(USUAL.state, pool=Pool(40, 3, 44, keeps_sessions=True))), USUAL)
+    assert [fix.code for fix in cause.fixes] == ["", "pgherd set NAME connectionPooler.mode=transaction"]
+    assert "shrink the applications' pools" in cause.fixes[0].note
+
+
 @pytest.mark.parametrize("kind", CASES)
 def test_the_first_cause(kind: Kind) -> None:
     frame, sentence = CASES[kind]

@@ -13,6 +13,7 @@ from pgdiagnosis.plans import Plan
 from pgdiagnosis.report import OWN, Report, report, statement_report, trends
 from pgdiagnosis.series import MOST_BANDS, Band, Point, Space, point
 from pgdiagnosis.sql_text import normalized
+from pgherd_pooler.configuration import RESET
 from tests.pgdiagnosis.frames import BY_INDEX, LOCKED, TEXT, lookup, quiet
 
 CATALOG = "SELECT rolname FROM pg_roles WHERE oid > $1"
@@ -64,6 +65,8 @@ def test_own_statements_are_listed_apart_unless_they_are_a_cause() -> None:
         ("SELECT pg_catalog.pg_is_in_recovery()", "postgres", True),
         ("CHECKPOINT", "Patroni", True),
         ('SELECT * FROM "pooler".user_lookup($1)', "pooler", True),
+        ('SELECT * FROM "pooler".user_lookup($1) WHERE uname IS NOT NULL', "pooler", True),
+        *((statement, "shop", True) for statement in RESET),
         (normalized(planning.tables(BY_INDEX)), "shop", True),
         (CATALOG, "shop", False),
         (CATALOG, "pgherd psql 1f2e3d4c", False),

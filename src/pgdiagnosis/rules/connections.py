@@ -19,6 +19,11 @@ LONG_WAIT = 5
 """Seconds in a pooler's queue that are never usual."""
 _EXHAUSTED = "no connections are left"
 _USE_POOLER = set_field("enableConnectionPooler=true", "then connect to the Service whose name ends in -pooler")
+_SHARE = set_field("connectionPooler.mode=transaction", "only if no client needs session state, such as a SET")
+"""In session mode, a pooler needs as many connections as it has clients."""
+_FEWER_SESSIONS = Fix(
+    "", "each client keeps a connection in session mode; shrink the applications' pools, or allow more connections"
+)
 _END_TRANSACTIONS = Fix(
     "", "make the application end its transactions; a pooler cannot share a connection that has one"
 )
@@ -35,7 +40,12 @@ def exhausted(seen: Comparison) -> Cause | None:
         # The sessions that took the connections have ended, so the remaining ones are not to blame.
         summary = f"{refusals}. Now {state.connected} of {state.connection_limit} connections are in use."
         return Cause(
-            Kind.NO_CONNECTIONS, _EXHAUSTED, summary, sessions, fixes=(_USE_POOLER,), objects=("max_connections",)
+            Kind.NO_CONNECTIONS,
+            _EXHAUSTED,
+            summary,
+            sessions,
+            fixes=(_USE_POOLER, _SHARE),
+            objects=("max_connections",),
         )
     largest = max(state.connections, key=lambda group: group.count)
     application = largest.application or "an unnamed client"
@@ -53,7 +63,7 @@ def exhausted(seen: Comparison) -> Cause | None:
         evidence=(refusals,) if refused else (),
         fixes=(
             *(_free(largest.application) if largest.state == "idle" else ()),
-            _END_TRANSACTIONS if is_leak else _USE_POOLER,
+            *([_END_TRANSACTIONS] if is_leak else [_USE_POOLER, _SHARE]),
             *([end_idle] if has_timeout else []),
         ),
         objects=("max_connections",),
@@ -99,6 +109,7 @@ def full_pool(seen: Comparison) -> Cause | None:
     client = busiest.client if busiest else idle[0].application if idle else ""
     room = now.state.connection_limit * 4 // 5
     larger = [set_field(f"connectionPooler.maxDBConnections={room}", "needs no restart")] if pool.servers < room else []
+    shorter = Fix("", f"shorten the transactions {client and f'of {client} '}that keep the connections")
     return Cause(
         Kind.POOL_FULL,
         "clients wait for a connection of the pooler",
@@ -107,7 +118,7 @@ def full_pool(seen: Comparison) -> Cause | None:
         sessions,
         busiest.text if busiest else "",
         (f"{counted(count, 'session')} idle in a transaction, most of {idle[0].application}",) if idle else (),
-        (Fix("", f"shorten the transactions {client and f'of {client} '}that keep the connections"), *larger),
+        (_FEWER_SESSIONS, _SHARE) if pool.keeps_sessions else (shorter, *larger),
         ("connectionPooler",),
     )
 

@@ -121,7 +121,7 @@ def _held(blocker: Blocker, sessions: float) -> Cause:
 
 def _advisory(blocker: Blocker, sessions: float) -> Cause:
     holder = blocker.session
-    pooler = Fix("", "if it came through a pooler, take such locks directly; the pooler keeps them after the client")
+    pooler = Fix("", "if it came through a pooler in transaction mode, take such locks over a direct connection")
     warning = "a waiting session then gets the lock, so first make sure that the work it protects is over"
     return Cause(
         Kind.ADVISORY_LOCK,

@@ -239,7 +239,7 @@ class _Pause:
         answer = await self._ask(gate, f"/pause?{urlencode({'seconds': seconds, 'until': until})}")
         outcome, _, condition = answer.partition(" until ")
         if outcome == "busy":
-            logger.info("%s: transactions in Pod/%s did not end in time", self._poolers.cluster, gate.pod)
+            logger.info("%s: clients of Pod/%s still have server connections", self._poolers.cluster, gate.pod)
         return condition if outcome else None
 
     async def _ask(self, gate: Gate, path: str) -> str:

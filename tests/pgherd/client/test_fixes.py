@@ -8,6 +8,7 @@ from pgdiagnosis.causes import Cause, Fix, set_field
 from pgherd.client.views.fixes import Circumstances, applicable
 
 POOL = set_field("connectionPooler.maxDBConnections=80", "needs no restart")
+SHARE = set_field("connectionPooler.mode=transaction", "")
 SWITCHOVER, TERMINATE = Fix("pgherd switchover NAME"), Fix("pgherd terminate NAME 7")
 
 
@@ -21,6 +22,8 @@ SWITCHOVER, TERMINATE = Fix("pgherd switchover NAME"), Fix("pgherd terminate NAM
         (POOL, Circumstances({"connectionPooler": {"maxDBConnections": 60}}, 1, []), [POOL.code]),
         (POOL, Circumstances({"connectionPooler": {"maxDBConnections": 90}}, 1, []), []),
         (POOL, Circumstances({"connectionPooler": {"parameters": {"default_pool_size": "5"}}}, 1, []), [""]),
+        (SHARE, Circumstances({"enableConnectionPooler": True}, 1, []), [SHARE.code]),
+        (SHARE, Circumstances({"connectionPooler": {"mode": "transaction"}}, 1, []), []),
         (set_field("enableConnectionPooler=true", ""), Circumstances({"connectionPooler": {}}, 1, []), [""]),
     ],
 )

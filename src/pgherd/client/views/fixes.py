@@ -62,6 +62,8 @@ def _adapted(fix: Fix, cause: Cause, cluster: Circumstances) -> Fix | None:
         # The server cannot tell the pooler's sessions from those of direct clients.
         is_full = cause.cause == Kind.NO_CONNECTIONS
         return Fix("", f"{_USE_POOLER}; {_SMALLER_POOLS}" if is_full else _USE_POOLER)
+    if field == "connectionPooler.mode":
+        return None if (pooler or {}).get("mode") == value else fix
     if field == "connectionPooler.maxDBConnections" and pooler:
         if "default_pool_size" in (pooler.get("parameters") or {}):
             return Fix("", "raise default_pool_size in connectionPooler.parameters")
