@@ -100,7 +100,7 @@ def main() -> None:
     parser.add_argument("--with-operator", action="store_true")
     parser.add_argument("--ttl", type=int, default=TTL)
     options = parser.parse_args()
-    with two_nodes(**recommended(enableConnectionPooler=True, patroni={"ttl": options.ttl})) as site:
+    with two_nodes(**recommended(connectionPooler={"mode": "transaction"}, patroni={"ttl": options.ttl})) as site:
         events = options.events * options.times
         lost = sum(measure(site, event, with_operator=options.with_operator) for event in events)
     sys.exit(lost > 0)

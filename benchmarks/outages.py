@@ -216,11 +216,12 @@ async def under_load(events: Events, options: argparse.Namespace) -> None:
 
 def run(kind: str, options: argparse.Namespace) -> None:
     plain = kind == "plain"
-    images = {"dockerImage": "plain/postgres", "connectionPooler": {"dockerImage": "plain/pooler"}} if plain else {}
+    images = {"dockerImage": "plain/postgres"} if plain else {}
+    pooler = {"mode": "transaction", **({"dockerImage": "plain/pooler"} if plain else {})}
     with platform() as machine:
         machine.operator.start()
         patroni = {**TIMINGS, **SYNCHRONOUS, "ttl": options.ttl}
-        spec = {"users": {"app": []}, "databases": {"app": "app"}, "enableConnectionPooler": True, **images}
+        spec = {"users": {"app": []}, "databases": {"app": "app"}, "connectionPooler": pooler, **images}
         cluster = Cluster(machine.api, f"acid-{kind}").create(numberOfInstances=3, patroni=patroni, **spec)
         cluster.wait_settled(members=3)
         with cluster.connect(database="app", user="app") as session:

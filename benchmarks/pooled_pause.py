@@ -97,7 +97,7 @@ def main() -> None:
     options = parser.parse_args()
     with platform() as place:
         place.operator.start()
-        cluster = Cluster(place.api, "acid-paused").create(**recommended(enableConnectionPooler=True))
+        cluster = Cluster(place.api, "acid-paused").create(**recommended(connectionPooler={"mode": "transaction"}))
         cluster.wait_settled(members=2)
         cluster.wait_routed("-pooler")
         with cluster.connect(database="foo", user="zalando") as session:

@@ -168,7 +168,8 @@ def main() -> None:
     parser.add_argument("--events", type=int, default=3, help="repetitions of each event in a round")
     options = parser.parse_args()
     previous, present = Version(previous_checkout()), Version(ROOT)
-    small = {"numberOfInstances": 2, "connectionPooler": {"numberOfInstances": 1}, "maintenanceWindows": None}
+    pooler = {"numberOfInstances": 1, "mode": "transaction"}
+    small = {"numberOfInstances": 2, "connectionPooler": pooler, "maintenanceWindows": None}
     for number in range(options.rounds):
         for version in (previous, present) if number % 2 else (present, previous):
             print(version.checkout, flush=True)

@@ -29,6 +29,7 @@ spec:
   synchronousTimeoutSeconds: 20
   spreadMembers: false  # one machine has no zones
   connectionPooler:
-    startupOptions: refuse
+    # Clients stay connected in a switchover, but a SET ends with its transaction. The default is session.
+    mode: transaction
     resources:
       requests: {cpu: 100m, memory: 64Mi}

@@ -22,7 +22,6 @@ spec:
   enableBackupProof: true
   enableConnectionPooler: true
   connectionPooler:
-    startupOptions: refuse
     resources:
       requests: {cpu: 100m, memory: 64Mi}
   preparedDatabases:

@@ -434,13 +434,17 @@ spec:
                     type: integer
                     format: int32
                     description: Most connections to each database, divided by the number of pods (integer division). pgherd's
-                      pooler image applies a new value without new pods.
+                      pooler image applies a new value without new pods. In session mode, a new cluster gets nine tenths of
+                      what `max_connections` allows, unless the option is changed.
                   mode:
                     type: string
                     enum:
                     - session
                     - transaction
-                    description: Pool mode.
+                    description: '`session` gives each client its own server connection. `transaction` shares them and keeps
+                      clients connected in a switchover, but ends all session state with each transaction. The default is
+                      `session`. A cluster that was adopted, or had a pooler under 0.4.0, follows the option `connection_pooler_mode`
+                      instead.'
                   numberOfInstances:
                     type: integer
                     format: int32
@@ -628,7 +632,8 @@ spec:
                     - warn
                     - refuse
                     description: Handling of a client's startup option that pooled connections cannot keep, such as `search_path`.
-                      `warn`, the default, drops and logs it. `refuse` rejects the login. Needs pgherd's pooler image.
+                      `refuse` rejects the login, and is the default. `warn` drops and logs it, and is the default of a cluster
+                      that was adopted, or had a pooler under 0.4.0. Needs pgherd's pooler image.
                   tolerations:
                     type: array
                     items:
@@ -4362,12 +4367,14 @@ spec:
                     enum:
                     - session
                     - transaction
-                    description: Pool mode.
+                    description: Pool mode of the clusters that were adopted, or had a pooler under 0.4.0. All others have
+                      session mode, unless their manifest sets `connectionPooler.mode`.
                     default: transaction
                   connection_pooler_max_db_connections:
                     type: integer
                     format: int32
-                    description: Connections to each database, shared evenly by the pooler pods (integer division).
+                    description: Connections to each database, shared evenly by the pooler pods (integer division). With the
+                      default, the session pools of a new cluster follow `max_connections` instead.
                   connection_pooler_mount_token:
                     type: boolean
                     description: Mount the service account's token in pooler pods. PgBouncer needs none, but an injected container

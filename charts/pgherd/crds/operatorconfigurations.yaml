@@ -1154,12 +1154,14 @@ spec:
                     enum:
                     - session
                     - transaction
-                    description: Pool mode.
+                    description: Pool mode of the clusters that were adopted, or had a pooler under 0.4.0. All others have
+                      session mode, unless their manifest sets `connectionPooler.mode`.
                     default: transaction
                   connection_pooler_max_db_connections:
                     type: integer
                     format: int32
-                    description: Connections to each database, shared evenly by the pooler pods (integer division).
+                    description: Connections to each database, shared evenly by the pooler pods (integer division). With the
+                      default, the session pools of a new cluster follow `max_connections` instead.
                   connection_pooler_mount_token:
                     type: boolean
                     description: Mount the service account's token in pooler pods. PgBouncer needs none, but an injected container

@@ -573,9 +573,11 @@ configuration:
     connection_pooler_user: "pooler"
     # Image of the pooler.
     connection_pooler_image: "ghcr.io/zalando/postgres-operator/pgbouncer:v2.0.1"
-    # Pool mode.
+    # Pool mode of the clusters that were adopted, or had a pooler under 0.4.0. All others have
+    # session mode, unless their manifest sets `connectionPooler.mode`.
     connection_pooler_mode: "transaction"
-    # Connections to each database, shared evenly by the pooler pods (integer division).
+    # Connections to each database, shared evenly by the pooler pods (integer division). With the
+    # default, the session pools of a new cluster follow `max_connections` instead.
     connection_pooler_max_db_connections: 60
     # Mount the service account's token in pooler pods. PgBouncer needs none, but an injected
     # container may.

@@ -184,9 +184,13 @@ spec:
     # Pooler image.
     dockerImage: "example"
     # Most connections to each database, divided by the number of pods (integer division). pgherd's
-    # pooler image applies a new value without new pods.
+    # pooler image applies a new value without new pods. In session mode, a new cluster gets nine
+    # tenths of what `max_connections` allows, unless the option is changed.
     maxDBConnections: 1
-    # Pool mode.
+    # `session` gives each client its own server connection. `transaction` shares them and keeps
+    # clients connected in a switchover, but ends all session state with each transaction. The default
+    # is `session`. A cluster that was adopted, or had a pooler under 0.4.0, follows the option
+    # `connection_pooler_mode` instead.
     mode: "transaction"
     # Pods per pooler.
     numberOfInstances: 1
@@ -228,8 +232,9 @@ spec:
     # Run PgBouncer as a sidecar in each database pod instead of in separate pods.
     sidecar: true
     # Handling of a client's startup option that pooled connections cannot keep, such as
-    # `search_path`. `warn`, the default, drops and logs it. `refuse` rejects the login. Needs
-    # pgherd's pooler image.
+    # `search_path`. `refuse` rejects the login, and is the default. `warn` drops and logs it, and is
+    # the default of a cluster that was adopted, or had a pooler under 0.4.0. Needs pgherd's pooler
+    # image.
     startupOptions: "refuse"
     # Tolerations of pooler pods, instead of `spec.tolerations`.
     tolerations: []

@@ -58,7 +58,7 @@ class OperationKind:
         return self.disturbs and self.queueing is not Queueing.FIRST
 
 
-PAUSE_IMPACT = "While writes pause, pooler clients wait and all other sessions are disconnected."
+PAUSE_IMPACT = "While writes pause, clients of a pooler in transaction mode wait. All others are disconnected."
 _ANY_MEMBER = {"member": "the member, by default all"}
 _CHECK = {"check": "`true` only runs the checks"}
 _TRANSFER = {"id": "set by the operator", "secretName": "set by the operator"}

@@ -6,17 +6,15 @@ images keep them for minutes, so the pools of all databases must fit together.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
-from pgherd.desired.patroni.tuned_parameters import whole_amount
 from pgherd.desired.poolers.settings import pooler_section, poolers
-from pgherd.desired.poolers.sizes import Demand, demand
+from pgherd.desired.poolers.sizes import Demand, demand, follows_server, server_limit
 from pgherd.errors import Fault
-from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
-from pgherd.facts.unknown import Unknown
+from pgherd.plan.children.pooler_settings import running_parameters
 
 REASON = "PoolsDoNotFit"
 FIELD = "spec.connectionPooler.maxDBConnections"
@@ -26,9 +24,12 @@ _NO_CLIENTS = frozenset({"postgres", "template0", "template1"})
 def pooler_warnings(observed: Observed, ctx: Context) -> Iterator[FieldWarning]:
     if not poolers(ctx):
         return
-    asked, tenants = demand(ctx), ctx.postgresql.spec.tenants
-    if (allowed := _server_limit(observed, ctx)) and (fault := _of_server(observed, ctx, asked, allowed)):
+    running = running_parameters(observed)
+    asked, tenants = demand(ctx, running), ctx.postgresql.spec.tenants
+    if (allowed := server_limit(ctx, running)) and (fault := _of_server(observed, ctx, asked, allowed)):
         yield FieldWarning(REASON, fault)
+    if follows_server(ctx):
+        return  # a tenant needs a connection for each session, as it would without a pooler
     if tenants is not None and tenants.connection_limit and asked.of_role > tenants.connection_limit:
         problem = f"is less than the {asked.of_role} connections that the pooler can open for one tenant"
         fix = f"raise it, or {_smaller(asked, tenants.connection_limit)}"
@@ -58,18 +59,6 @@ def _smaller(asked: Demand, connections: int) -> str:
     if connections < 2 * asked.pods:
         return "use fewer pooler pods and smaller pools"
     return f"set {FIELD} to at most {connections}"
-
-
-def _server_limit(observed: Observed, ctx: Context) -> int:
-    """Return the connections that ordinary roles can have, or 0 until the image has chosen ``max_connections``."""
-    patroni = observed.patroni
-    running: Mapping[str, object] = {}
-    if isinstance(patroni, PatroniCluster) and not isinstance(patroni.dynamic, Unknown):
-        running = (patroni.dynamic.get("postgresql") or {}).get("parameters") or {}
-    written = {"superuser_reserved_connections": 3, **running, **(ctx.postgresql.spec.postgresql.parameters or {})}
-    values = {name.lower(): str(value) for name, value in written.items()}
-    reserved = whole_amount(values, "superuser_reserved_connections") + whole_amount(values, "reserved_connections")
-    return max(0, whole_amount(values, "max_connections") - reserved)
 
 
 def _keeps_idle_connections(observed: Observed, ctx: Context) -> bool:

@@ -10,6 +10,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import role_secrets
+from pgherd.facts.inheritance import EarlierDefault, Inheritance
 from pgherd.facts.secret import Secret
 from tests.pgherd.desired.golden.files import PASSWORD
 
@@ -27,6 +28,8 @@ SAMPLE: Mapping[str, Any] = {
     "connection_pooler_default_cpu_limit": "1",
     "connection_pooler_default_memory_limit": "100Mi",
 }
+EARLIER_POOLER = Inheritance(defaults=(EarlierDefault.TRANSACTION_POOLING,))
+"""The record of a cluster whose pooler is set up as by the Zalando operator."""
 
 
 def configuration(**options: Any) -> OperatorConfiguration:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pgherd.desired.context import Context
-from tests.pgherd.desired.contexts import context
+from tests.pgherd.desired.contexts import EARLIER_POOLER, context
 from tests.pgherd.desired.golden.files import load
 
 
@@ -17,6 +17,7 @@ def example_b() -> Context:
         load("b", "configuration.yaml"),
         pod_configmap=load("b", "environment.yaml"),
         pod_secret_keys=("AWS_SECRET_ACCESS_KEY", "AWS_ACCESS_KEY_ID"),
+        inherited=EARLIER_POOLER,
     )
 
 

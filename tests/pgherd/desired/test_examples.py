@@ -11,6 +11,7 @@ import yaml
 from pgherd.desired.children import desired_children
 from pgherd.desired.manifest import revealed
 from pgherd.desired.pods.statefulset import desired_statefulset
+from pgjobs.keys import INHERITANCE
 from tests.pgherd.desired.contexts import context
 from tests.pgherd.desired.examples import EXAMPLES, example_b, example_c
 from tests.pgherd.desired.golden.files import BEYOND, identity, objects
@@ -24,6 +25,7 @@ CASES = [(example, name) for example in EXAMPLES for name in objects(example)]
 @pytest.mark.parametrize(("example", "name"), CASES)
 def test_each_object_matches_the_zalando_operator(example: str, name: str) -> None:
     children = {identity(child): child for child in desired_children(EXAMPLES[example]())}
+    children[name]["metadata"].get("annotations", {}).pop(INHERITANCE, None)
     assert normalised(children[name]) == normalised(objects(example)[name])
 
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
+from tests.pgherd.desired.contexts import EARLIER_POOLER
 
 _NODE_AFFINITY = {
     "requiredDuringSchedulingIgnoredDuringExecution": {
@@ -547,14 +548,14 @@ POOLER = {
             "numberOfInstances": 1,
             "dockerImage": "bouncer:mine",
             "maxDBConnections": 7,
-            "mode": "session",
+            "mode": "transaction",
             "schema": "lookup",
             "user": "bouncer",
             "resources": {"requests": {"cpu": "1m"}, "limits": {"memory": "1Gi"}},
         }
     ),
     "connectionPooler_ignored": _spec(_POOLERS, connectionPooler={"parameters": {"ignore_startup_parameters": "jit"}}),
-    "connectionPooler_startupOptions": _spec(_POOLERS, connectionPooler={"startupOptions": "refuse"}),
+    "connectionPooler_startupOptions": _spec(_POOLERS, connectionPooler={"startupOptions": "warn"}),
     "connectionPooler_sidecar": _spec(_POOLERS, connectionPooler={"sidecar": True}),
     "connectionPooler_sidecar+others": Variation(
         {"connectionPooler": {"sidecar": True, "maxDBConnections": 7}, "tls": {**_TLS, "caFile": "ca.crt"}},
@@ -588,12 +589,14 @@ POOLER = {
         connection_pooler_user="bouncer",
         connection_pooler_schema="lookup",
         connection_pooler_image="bouncer:1",
-        connection_pooler_mode="session",
         connection_pooler_max_db_connections=50,
         connection_pooler_default_cpu_request="1m",
         connection_pooler_default_memory_request="1Mi",
         connection_pooler_default_cpu_limit="2m",
         connection_pooler_default_memory_limit="2Mi",
+    ),
+    "connection_pooler_mode": Variation(
+        options={"connection_pooler_mode": "session"}, facts={"inherited": EARLIER_POOLER}, base=_POOLERS
     ),
     "connection_pooler+spilo_fsgroup": _options(_POOLERS, spilo_fsgroup=103),
 }

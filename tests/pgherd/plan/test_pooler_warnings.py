@@ -15,7 +15,7 @@ OURS, ZALANDO = "registry.example/pgherd/pooler:1", "registry.example/acid/pgbou
 def warnings(limit: int = 100, gates: tuple[Gate, ...] = (), tenants: Any = None, **pooler: Any) -> list[str]:
     spec = {
         "postgresql": {"version": "18", "parameters": {"max_connections": str(limit)}},
-        "connectionPooler": {"dockerImage": OURS, **pooler},
+        "connectionPooler": {"dockerImage": OURS, "mode": "transaction", **pooler},
         **({"tenants": {"namespaces": ["*"], "connectionLimit": tenants}} if tenants else {}),
     }
     databases = {name: DatabaseFacts(name, "postgres") for name in ("postgres", "template1", "shop", "wiki", "git")}
@@ -26,6 +26,7 @@ def warnings(limit: int = 100, gates: tuple[Gate, ...] = (), tenants: Any = None
 
 def test_the_default_sizes_fit() -> None:
     assert warnings(tenants=50) == []
+    assert warnings(tenants=20, mode="session") == warnings(limit=25, mode="session") == []
 
 
 def test_the_pools_of_one_database_must_fit_the_server() -> None:

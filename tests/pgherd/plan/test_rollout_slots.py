@@ -76,8 +76,8 @@ CHANGES: dict[str, tuple[list[One], dict[str, Any]]] = {
         [LEADER],
         {
             "spec": {"enableConnectionPooler": True},
-            "options": {"connection_pooler_mode": "session"},
-            "had": {"connection_pooler_mode": "transaction"},
+            "options": {"connection_pooler_image": "bouncer:2"},
+            "had": {"connection_pooler_image": "bouncer:1"},
         },
     ),
 }

@@ -12,6 +12,9 @@ from tests.support.kube.operation_objects import ask
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import eventually
 
+TRANSACTIONS = {"mode": "transaction"}
+"""The pooler's mode in which clients stay connected while the primary changes."""
+
 
 def login(cluster: Cluster, service: str, password: str = "", timeout: int = 10) -> psycopg.Connection[Any]:
     """Connect as the application's user through a pooler's Service, which requires TLS."""
@@ -36,7 +39,7 @@ def answer(cluster: Cluster, service: str) -> Any:
 
 
 def no_client_notices_a_switchover(cluster: Cluster) -> None:
-    """Four clients of the primary's pooler get no error."""
+    """Four clients of the primary's pooler, in transaction mode, get no error."""
     previous = cluster.primary()
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(Client(cluster)) for _ in range(4)]

@@ -126,9 +126,11 @@ def test_transaction_pooling() -> None:
     with reading("transaction-pooling.md") as reader:
         shop = reader.create(**PLAIN, enableConnectionPooler=True, connectionPooler={"numberOfInstances": 1})
         login = f"host={shop.service_address('-pooler')} user=shop password={shop.password('shop')} options=-cjit=off"
-        reader.run("startupOptions=refuse")
+        reader.run("mode: transaction")
         with pytest.raises(psycopg.OperationalError, match="unsupported startup parameter"):
             psycopg.connect(login)
+        reader.run("startupOptions=warn")
+        psycopg.connect(login).close()
         reader.run("ignore_startup_parameters")
         psycopg.connect(login).close()
 

@@ -79,9 +79,13 @@ class ConnectionPoolerDefaults(OptionSection):
     connection_pooler_mode: Literal["session", "transaction"] = option(
         "transaction", schema_default=SAME, fallback=True
     )
-    """Pool mode."""
+    """Pool mode of the clusters that were adopted, or had a pooler under 0.4.0. All others have session mode, unless
+    their manifest sets `connectionPooler.mode`.
+    """
     connection_pooler_max_db_connections: Int32 = option(60)
-    """Connections to each database, shared evenly by the pooler pods (integer division)."""
+    """Connections to each database, shared evenly by the pooler pods (integer division). With the default, the session
+    pools of a new cluster follow `max_connections` instead.
+    """
     connection_pooler_mount_token: bool = option(False)
     """Mount the service account's token in pooler pods. PgBouncer needs none, but an injected container may."""
     connection_pooler_default_cpu_request: CpuOrEmpty = option("")

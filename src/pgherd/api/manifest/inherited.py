@@ -26,7 +26,6 @@ _POOLER = "connection_pooler.connection_pooler"
 OPTIONS: Mapping[str, str] = {
     "spec.connectionPooler.dockerImage": f"{_POOLER}_image",
     "spec.connectionPooler.maxDBConnections": f"{_POOLER}_max_db_connections",
-    "spec.connectionPooler.mode": f"{_POOLER}_mode",
     "spec.connectionPooler.numberOfInstances": f"{_POOLER}_number_of_instances",
     "spec.connectionPooler.schema": f"{_POOLER}_schema",
     "spec.connectionPooler.user": f"{_POOLER}_user",
@@ -63,6 +62,8 @@ MEANINGS: Mapping[str, str] = {
     "spec.additionalVolumes.targetContainers": "the database container only",
     "spec.allowedSourceRanges": "127.0.0.1/32, so that a load balancer admits no clients",
     "spec.clone.s3_wal_path": "derived from wal_s3_bucket, wal_gs_bucket or wal_az_storage_account",
+    "spec.connectionPooler.mode": "session",
+    "spec.connectionPooler.startupOptions": "refuse",
     "spec.postgresql.tuning": "none",
     "spec.fastFailover": "false",
     "spec.enableConnectionPooler": "a pooler runs if connectionPooler is present",

@@ -29,10 +29,14 @@ class ConnectionPooler(ApiModel):
     """Pooler image."""
     max_db_connections: Int32 | None = Field(default=None, alias="maxDBConnections")
     """Most connections to each database, divided by the number of pods (integer division). pgherd's pooler image
-    applies a new value without new pods.
+    applies a new value without new pods. In session mode, a new cluster gets nine tenths of what `max_connections`
+    allows, unless the option is changed.
     """
     mode: Literal["session", "transaction"] | None = None
-    """Pool mode."""
+    """`session` gives each client its own server connection. `transaction` shares them and keeps clients connected in
+    a switchover, but ends all session state with each transaction. The default is `session`. A cluster that was
+    adopted, or had a pooler under 0.4.0, follows the option `connection_pooler_mode` instead.
+    """
     number_of_instances: Annotated[Int32, Field(ge=1)] | None = Field(default=None, alias="numberOfInstances")
     """Pods per pooler."""
     node_affinity: NodeAffinity | None = Field(default=None, alias="nodeAffinity")
@@ -54,8 +58,9 @@ class ConnectionPooler(ApiModel):
     sidecar: bool | None = None
     """Run PgBouncer as a sidecar in each database pod instead of in separate pods."""
     startup_options: Literal["warn", "refuse"] | None = Field(default=None, alias="startupOptions")
-    """Handling of a client's startup option that pooled connections cannot keep, such as `search_path`. `warn`, the
-    default, drops and logs it. `refuse` rejects the login. Needs pgherd's pooler image.
+    """Handling of a client's startup option that pooled connections cannot keep, such as `search_path`. `refuse`
+    rejects the login, and is the default. `warn` drops and logs it, and is the default of a cluster that was adopted,
+    or had a pooler under 0.4.0. Needs pgherd's pooler image.
     """
     tolerations: list[Toleration] | None = None
     """Tolerations of pooler pods, instead of `spec.tolerations`."""

@@ -74,6 +74,12 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
         "the error is reported earlier; values for which the Zalando operator has a fallback keep that fallback",
     ),
     Difference(
+        r"spec\.connectionPooler\.(mode|maxDBConnections)",
+        "the options decide: transaction mode and 60 connections",
+        "a new cluster has session mode, with pools that follow max_connections; an adopted one keeps both",
+        "transaction mode changes what SQL means",
+    ),
+    Difference(
         r"spec\.connectionPooler\.schema|configuration\.connection_pooler\.connection_pooler_schema",
         "inserted into SQL verbatim",
         "folded to lower case like an unquoted identifier; a name that PgBouncer's query cannot use is refused",

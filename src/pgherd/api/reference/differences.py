@@ -151,7 +151,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
     Difference(
         r"spec\.connectionPooler\.startupOptions",
         "not available",
-        "available, off by default",
+        "available; new clusters refuse such logins",
         "a dropped search_path sends statements to the wrong schema",
         {},
     ),

@@ -89,12 +89,6 @@ RECOMMENDATIONS = (
         is_default=True,
     ),
     Recommendation(
-        {"connectionPooler.startupOptions": "refuse"},
-        "The pooler drops startup options, such as search_path.",
-        "needs pgherd's pooler image, and restarts the poolers; clients that send such options can no longer log in",
-        _has_pooler,
-    ),
-    Recommendation(
         {"connectionPooler.resources.requests.cpu": "100m", "connectionPooler.resources.requests.memory": "64Mi"},
         "The manifest requests nothing for the pooler. Without a default, it starves on a busy node.",
         "restarts the poolers",

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from pgherd.api.manifest.pooler import ConnectionPooler
 from pgherd.desired.context import Context
 from pgherd.desired.labels import Labels
 from pgherd.desired.manifest import Manifest, present
@@ -22,7 +21,13 @@ from pgherd.desired.pods.environment import Environment, overriding, secret_vari
 from pgherd.desired.pods.resources import ResourceDefaults, container_resources, requested_by
 from pgherd.desired.pods.security import image_user, pooler_container_security
 from pgherd.desired.pods.tls import certificates
-from pgherd.desired.poolers.settings import pooler_section, pooler_user, sidecar_poolers
+from pgherd.desired.poolers.settings import (
+    pool_mode,
+    pooler_section,
+    pooler_user,
+    refuses_startup_options,
+    sidecar_poolers,
+)
 from pgherd.desired.poolers.sizes import pod_sizes
 from pgherd.desired.poolers.user_list import VERSION_VARIABLE, desired_version
 from pgherd.desired.server_certificate import makes_certificate
@@ -35,7 +40,6 @@ USER, GROUP = 100, 101
 
 EXTRA = "CONNECTION_POOLER_EXTRA_"
 """Prefix of the variables that become settings of PgBouncer."""
-_MAX_CLIENTS = "10000"
 
 
 @dataclass(frozen=True)
@@ -68,7 +72,7 @@ def pooler_container(ctx: Context, role: ServiceRole, place: PoolerPlacement) ->
         "subPath": FILE,
         "readOnly": True,
     }
-    parameters = [variable(EXTRA + name.upper(), value) for name, value in sorted(_parameters(section).items())]
+    parameters = [variable(EXTRA + name.upper(), value) for name, value in sorted(_parameters(ctx).items())]
     user = {} if place is OWN_POD else image_user(ctx, USER, GROUP)
     requested = requested_by(section.resources, "spec.connectionPooler.resources")
     return present(
@@ -91,7 +95,6 @@ def pooler_container(ctx: Context, role: ServiceRole, place: PoolerPlacement) ->
 def _environment(ctx: Context, role: ServiceRole, place: PoolerPlacement) -> Environment:
     section, config = pooler_section(ctx), ctx.config.connection_pooler
     secret = secret_name(ctx, pooler_user(ctx))
-    sizes = pod_sizes(ctx)
     environment = [
         variable("PGHOST", service_name(ctx, role)),
         variable("PGPORT", "5432"),
@@ -99,17 +102,13 @@ def _environment(ctx: Context, role: ServiceRole, place: PoolerPlacement) -> Env
         variable("PGSCHEMA", section.schema_ or config.connection_pooler_schema),
         secret_variable("PGPASSWORD", secret, "password"),
         variable("CONNECTION_POOLER_PORT", str(place.port)),
-        variable("CONNECTION_POOLER_MODE", section.mode or config.connection_pooler_mode),
-        variable("CONNECTION_POOLER_DEFAULT_SIZE", str(sizes.pool)),
-        variable("CONNECTION_POOLER_MIN_SIZE", str(sizes.pool // 2)),
-        variable("CONNECTION_POOLER_RESERVE_SIZE", str(sizes.reserve)),
-        variable("CONNECTION_POOLER_MAX_CLIENT_CONN", _MAX_CLIENTS),
-        variable("CONNECTION_POOLER_MAX_DB_CONN", str(sizes.database)),
+        variable("CONNECTION_POOLER_MODE", pool_mode(ctx)),
+        *(variable(name, value) for name, value in pod_sizes(ctx).variables.items()),
     ]
     if role is ServiceRole.REPLICA and ctx.postgresql.spec.max_replica_lag is not None:
         # Kubernetes keeps the connections to a pod that left the Service, so PgBouncer has to renew them.
         environment.append(variable(f"{EXTRA}SERVER_LIFETIME", "15"))
-    if section.startup_options == "refuse":
+    if refuses_startup_options(ctx):
         # Only then, because a new variable replaces the pods. Earlier releases of the image understand this one too.
         environment.append(variable(f"{EXTRA}IGNORE_STARTUP_PARAMETERS", "extra_float_digits"))
     if place.gate:
@@ -127,11 +126,11 @@ def _environment(ctx: Context, role: ServiceRole, place: PoolerPlacement) -> Env
     return environment
 
 
-def _parameters(section: ConnectionPooler) -> dict[str, str]:
+def _parameters(ctx: Context) -> dict[str, str]:
     """The user's startup parameters add to those that ``startupOptions`` ignores, which other clients rely on."""
-    parameters, name = dict(section.parameters or {}), "ignore_startup_parameters"
+    parameters, name = dict(pooler_section(ctx).parameters or {}), "ignore_startup_parameters"
     if name in parameters:
-        own = ["extra_float_digits", *([] if section.startup_options == "refuse" else ["options"])]
+        own = ["extra_float_digits", *([] if refuses_startup_options(ctx) else ["options"])]
         parameters[name] = ",".join(dict.fromkeys([*own, *parameters[name].replace(",", " ").split()]))
     return parameters
 

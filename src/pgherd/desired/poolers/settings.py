@@ -5,6 +5,7 @@ from __future__ import annotations
 from pgherd.api.manifest.pooler import ConnectionPooler
 from pgherd.desired.context import Context
 from pgherd.desired.names import ServiceRole, pooler_name
+from pgherd.facts.inheritance import EarlierDefault
 
 #: Role of the change data capture, a system role when there are streams.
 STREAM_ROLE = "fes_user"
@@ -26,6 +27,26 @@ def poolers(ctx: Context) -> tuple[ServiceRole, ...]:
         for role, needed in ((ServiceRole.MASTER, master), (ServiceRole.REPLICA, spec.enable_replica_connection_pooler))
         if needed
     )
+
+
+def has_earlier_defaults(ctx: Context) -> bool:
+    """True if the clients of this cluster may rely on the pooler as the Zalando operator sets it up."""
+    return ctx.inherited.keeps(EarlierDefault.TRANSACTION_POOLING)
+
+
+def pool_mode(ctx: Context) -> str:
+    """Return the mode. Only its manifest gives a new cluster transaction mode, which changes what SQL means.
+
+    The option is no sign of a choice, because API servers and charts write its default into stored configurations.
+    """
+    unset = ctx.config.connection_pooler.connection_pooler_mode if has_earlier_defaults(ctx) else "session"
+    return pooler_section(ctx).mode or unset
+
+
+def refuses_startup_options(ctx: Context) -> bool:
+    """True if a login fails instead of losing a setting."""
+    chosen = pooler_section(ctx).startup_options
+    return chosen == "refuse" if chosen else not has_earlier_defaults(ctx)
 
 
 def runs_beside_postgresql(ctx: Context) -> bool:

@@ -5,7 +5,8 @@ keeps the previous values until something else in it changes, and each pod gets 
 Deployment shows them in an annotation (:data:`~pgjobs.keys.RELOADED_SETTINGS`).
 
 Two more settings are never part of a template, because adding them would replace existing pods: whether clients wait
-for a writable server, and the drain time.
+for a writable server, and the drain time. Nor is a ``max_connections`` that the image has chosen, so the sizes that
+follow from it also arrive through the gate.
 """
 
 from __future__ import annotations
@@ -19,8 +20,10 @@ from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.desired.pods.containers import grace_period
 from pgherd.desired.poolers.deployment import desired_pooler_deployment
 from pgherd.desired.poolers.settings import pooler_section, poolers, runs_beside_postgresql, unknown_users
+from pgherd.desired.poolers.sizes import follows_server, pod_sizes
 from pgherd.facts.fingerprint import intent
 from pgherd.facts.members import PatroniCluster
+from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import Gate
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import fields
@@ -32,14 +35,14 @@ from pgherd.plan.comparison.pooler_pods import changes_template
 from pgherd.plan.steps import Manifest, Step
 from pgjobs.keys import APPLIED, RELOADED_SETTINGS
 
-RELOADED = (
+SIZES = (
     "CONNECTION_POOLER_DEFAULT_SIZE",
     "CONNECTION_POOLER_MIN_SIZE",
     "CONNECTION_POOLER_RESERVE_SIZE",
     "CONNECTION_POOLER_MAX_CLIENT_CONN",
     "CONNECTION_POOLER_MAX_DB_CONN",
-    "INFRASTRUCTURE_ROLES",
 )
+RELOADED = (*SIZES, "INFRASTRUCTURE_ROLES")
 """Variables of the template that a running pod can change."""
 WRITABLE, DRAIN = "CONNECTION_POOLER_WRITABLE", "CONNECTION_POOLER_DRAIN_SECONDS"
 LONGEST_DRAIN = 30
@@ -52,10 +55,12 @@ class ConfigurePooler(Step):
 
     gate: Gate
     settings: Mapping[str, str]
+    follows_server: bool = False
+    """The sizes follow ``max_connections``, so each new pod may need them."""
 
     @property
     def is_routine(self) -> bool:
-        return self.settings.keys().isdisjoint(RELOADED)
+        return self.settings.keys() <= {WRITABLE, DRAIN, *(SIZES if self.follows_server else ())}
 
     @property
     def subject(self) -> str:
@@ -72,7 +77,16 @@ def plan_pooler_settings(cluster: Cluster) -> Iterator[Step]:
         for gate in _gates(cluster, role):
             desired = _writable(cluster, role, gate) | ({} if gate.is_sidecar else _of_own_pod(cluster, role, gate))
             if changes := {name: value for name, value in desired.items() if gate.settings.get(name, value) != value}:
-                yield ConfigurePooler(reason="PgBouncer runs with other settings", gate=gate, settings=changes)
+                reason = "PgBouncer runs with other settings"
+                yield ConfigurePooler(reason=reason, gate=gate, settings=changes, follows_server=follows_server(ctx))
+
+
+def running_parameters(observed: Observed) -> Mapping[str, object]:
+    """Return the server's parameters in Patroni's configuration; empty if they are unknown."""
+    patroni = observed.patroni
+    if not isinstance(patroni, PatroniCluster) or isinstance(patroni.dynamic, Unknown):
+        return {}
+    return (patroni.dynamic.get("postgresql") or {}).get("parameters") or {}
 
 
 def with_present_template(cluster: Cluster, manifest: Manifest) -> Manifest:
@@ -151,7 +165,10 @@ def _of_own_pod(cluster: Cluster, role: ServiceRole, gate: Gate) -> dict[str, st
     # A pod with the previous password would refuse the request, and is being replaced.
     if pod is None or not has_same_logins(pod.metadata.annotations, template["metadata"].get("annotations", {})):
         return drain
-    return drain | _reloaded(_variables(template))
+    desired, running = drain | _reloaded(_variables(template)), running_parameters(cluster.observed)
+    if follows_server(ctx) and not running:
+        return {name: value for name, value in desired.items() if name not in SIZES}
+    return desired | pod_sizes(ctx, running).variables
 
 
 def _variables(template: Mapping[str, Any]) -> list[Manifest]:

@@ -282,7 +282,7 @@ class ExchangeData(SubmitJob):
 
 @dataclass(frozen=True, kw_only=True)
 class TakeOver(SubmitJob):
-    """Cut over to version ``target``, which logical replication has kept up to date. Pooler clients wait meanwhile."""
+    """Cut over to version ``target``, which logical replication has kept up to date. The poolers pause meanwhile."""
 
     address: str
     target: str

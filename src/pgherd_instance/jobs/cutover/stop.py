@@ -108,7 +108,7 @@ def _checkpoint(job: Job, server: sessions.Session) -> None:
 
 
 def _wait_for_poolers(job: Job) -> None:
-    job.say(pgjobs.Phase.STOP, "ready; the server stops next. Only poolers with pgherd's image hold their clients")
+    job.say(pgjobs.Phase.STOP, "ready; the server stops next. Only pgherd's pooler in transaction mode keeps clients")
     within(HELD_WITHIN, lambda: job.may_reach(Goal.SWITCH), pause=0.02)
 
 

@@ -45,11 +45,11 @@ def test_an_update_of_the_operator_writes_nothing(adopted: bool) -> None:
 
 def test_scaling_keeps_the_template_and_another_change_takes_the_fields_along() -> None:
     (scaled,) = steps_after_an_update(
-        {**IMPORTANT, "connectionPooler": {"numberOfInstances": 4, "maxDBConnections": 120}}
+        {**IMPORTANT, "connectionPooler": {"numberOfInstances": 4, "maxDBConnections": 176}}
     )
     assert not scaled.replaces_poolers
     assert "priorityClassName" not in pod_of(scaled)
-    (changed,) = steps_after_an_update({**IMPORTANT, "connectionPooler": {"mode": "session"}})
+    (changed,) = steps_after_an_update({**IMPORTANT, "connectionPooler": {"mode": "transaction"}})
     assert changed.replaces_poolers
     assert pod_of(changed)["automountServiceAccountToken"] is False
 
@@ -81,7 +81,7 @@ def test_the_zalando_image_gets_its_auth_type(image: str, expected: str | None) 
     assert auth_type_of(written(plan([LEADER], spec=spec, without=["Deployment/acid-demo-pooler"]))) == expected
 
 
-@pytest.mark.parametrize(("mode", "expected"), [("transaction", []), ("session", ["scram-sha-256"])])
+@pytest.mark.parametrize(("mode", "expected"), [("session", []), ("transaction", ["scram-sha-256"])])
 def test_an_existing_pooler_gets_the_auth_type_with_its_next_change(mode: str, expected: list[str]) -> None:
     was = {**POOLED, "connectionPooler": {"dockerImage": "pgbouncer:v2.0.3"}}
     earlier = desired_pooler_deployment(make_cluster([LEADER], spec=was).context, ServiceRole.MASTER)

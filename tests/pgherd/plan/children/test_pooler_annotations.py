@@ -43,7 +43,7 @@ def test_an_annotation_replaces_no_pod(spec: dict[str, Any], options: dict[str, 
 
 
 def test_another_change_takes_the_annotations_along() -> None:
-    spec = {**POOLED, "podAnnotations": {"stage": "test"}, "connectionPooler": {"mode": "session"}}
+    spec = {**POOLED, "podAnnotations": {"stage": "test"}, "connectionPooler": {"mode": "transaction"}}
     step = written(plan([LEADER], spec=spec, was=POOLED))
     assert step.replaces_poolers
     assert step.manifest["spec"]["template"]["metadata"]["annotations"] == {"stage": "test"}

@@ -20,7 +20,7 @@ from tests.pgherd.plan.poolers import POOLED, pod, written
 from tests.pgherd.plan.worlds import LEADER, STANDBY_LEADER, One, effects, make_cluster, plan
 
 SMALLER = {**POOLED, "connectionPooler": {"maxDBConnections": 24}}
-STARTED = dict(zip(RELOADED, ("15", "7", "7", "10000", "30", ""), strict=True)) | {WRITABLE: "", DRAIN: ""}
+STARTED = dict(zip(RELOADED, ("44", "22", "0", "10000", "44", ""), strict=True)) | {WRITABLE: "", DRAIN: ""}
 """The report of a new pod with the default sizes."""
 CONFIGURED = STARTED | {WRITABLE: "true", DRAIN: "30"}
 
@@ -47,6 +47,14 @@ def test_a_new_pod_is_configured_without_a_visible_change() -> None:
     assert changes(reporting(STARTED, patroni="no pod runs")) == [{WRITABLE: "true", DRAIN: "30"}]
 
 
+def test_session_pools_follow_the_connections_that_the_image_chose() -> None:
+    cluster = reporting(CONFIGURED, dynamic={"postgresql": {"parameters": {"max_connections": 500}}})
+    (sizes,) = changes(cluster)
+    assert sizes["CONNECTION_POOLER_DEFAULT_SIZE"] == sizes["CONNECTION_POOLER_MAX_DB_CONN"] == "224"
+    assert not [step for step in plan_cluster(cluster).steps if "pooler" in step.describe()]
+    assert changes(reporting(CONFIGURED | sizes, patroni="no answer")) == []
+
+
 def test_hibernation_does_not_wait_for_clients() -> None:
     assert changes(reporting(CONFIGURED, spec={**POOLED, "hibernated": True}, was=POOLED)) == [{DRAIN: "0"}]
 
@@ -70,7 +78,7 @@ def test_a_pool_size_replaces_no_pod() -> None:
     forecast = until_settled(world)
     assert {item.step.impact for item in forecast.steps} == {Impact.NONE}
     assert [item.step.describe() for item in forecast.steps if isinstance(item.step, ConfigurePooler)] == [
-        "reload PgBouncer in Pod/acid-demo-pooler-x (default_size=6 min_size=3 reserve_size=3 max_db_conn=12)"
+        "reload PgBouncer in Pod/acid-demo-pooler-x (default_size=12 min_size=6 max_db_conn=12)"
     ]
     assert (
         "max_db_conn=12"
@@ -85,7 +93,7 @@ def test_an_image_without_a_gate_gets_new_pods() -> None:
 
 
 def test_another_change_takes_the_sizes_along() -> None:
-    spec = {**POOLED, "connectionPooler": {"maxDBConnections": 24, "mode": "session"}}
+    spec = {**POOLED, "connectionPooler": {"maxDBConnections": 24, "mode": "transaction"}}
     step = written(plan_cluster(reporting(CONFIGURED, spec=spec, was=POOLED)))
     (container,) = step.manifest["spec"]["template"]["spec"]["containers"]
     assert step.replaces_poolers

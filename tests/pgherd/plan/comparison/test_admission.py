@@ -61,7 +61,7 @@ def test_the_template_keeps_the_requested_image_during_a_check() -> None:
         ({"connectionPooler": {"maxDBConnections": 24}}, False),
         ({"podAnnotations": {"team": "shop"}}, False),
         ({"connectionPooler": {"dockerImage": "pooler:2"}}, True),
-        ({"connectionPooler": {"mode": "session"}}, True),
+        ({"connectionPooler": {"mode": "transaction"}}, True),
     ],
 )
 def test_a_changed_template_replaces_no_more_pooler_pods(change: dict[str, Any], replaces: bool) -> None:

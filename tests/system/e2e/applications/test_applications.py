@@ -139,7 +139,7 @@ def test_applications_keep_their_data(stack, tmp_path):
         one.stop()
     command(place, "backup", cluster.name)
     command(place, "restore", cluster.name, "--at=latest")
-    copy.change(enableConnectionPooler=True, connectionPooler={"startupOptions": "refuse"})
+    copy.change(enableConnectionPooler=True)
     copy.wait_settled(members=1)
     assert copy.ask("SHOW server_version", database="with-hyphen").startswith("18")
     start(copy, "--pooler")

@@ -34,7 +34,8 @@ CLIENTS = {
     "Flyway": lambda: with_java("WithFlyway"),
 }
 INSERT = "INSERT INTO orders DEFAULT VALUES RETURNING id"
-SPEC = {"numberOfInstances": 1, "connectionPooler": {"numberOfInstances": 1}, "databases": {"foo": "foo_user"}}
+POOLER = {"numberOfInstances": 1, "mode": "transaction"}
+SPEC = {"numberOfInstances": 1, "connectionPooler": POOLER, "databases": {"foo": "foo_user"}}
 
 
 @pytest.fixture(scope="module")

@@ -93,8 +93,10 @@ def cluster(new_cluster: Callable[[], Cluster]) -> Cluster:
 
 
 def with_counters(cluster: Cluster, **spec: object) -> Cluster:
-    """Create a cluster with a pooler and one row for each client."""
-    cluster.create(**example("pooler") | {"enableReplicaConnectionPooler": False} | spec)
+    """Create a cluster with a pooler in transaction mode, and one row for each client."""
+    cluster.create(
+        **example("pooler") | {"enableReplicaConnectionPooler": False} | spec, connectionPooler={"mode": "transaction"}
+    )
     cluster.wait_settled(members=2)
     eventually(lambda: cluster.ask("SELECT 1", cluster.service_address("-pooler"), user="app_user"), "it lets in")
     with cluster.connect(database="app") as session:

@@ -13,7 +13,7 @@ import pytest
 from pgherd_pooler.configuration import LONGEST_WAIT
 from tests.support.platform.clusters import Cluster, example
 from tests.support.platform.platforms import Platform, eventually
-from tests.system.e2e.pooled_clients import Client, answer, login, no_client_notices_a_switchover
+from tests.system.e2e.pooled_clients import TRANSACTIONS, Client, answer, login, no_client_notices_a_switchover
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-pooler-sidecars")]
 
@@ -25,7 +25,7 @@ def containers(cluster: Cluster) -> list[list[str]]:
 
 @pytest.mark.long
 def test_clients_of_a_sidecar_wait_for_a_switchover(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
-    cluster = new_cluster().create(**example("pooler"), connectionPooler={"sidecar": True})
+    cluster = new_cluster().create(**example("pooler"), connectionPooler={"sidecar": True, **TRANSACTIONS})
     cluster.wait_settled(members=2)
     eventually(lambda: answer(cluster, "-pooler") == ("app_user", False), "the primary's pooler lets in")
     eventually(lambda: answer(cluster, "-pooler-repl") == ("app_user", True), "the replicas' pooler lets in")

@@ -11,7 +11,7 @@ import pytest
 from tests.support.kube.api_client import url_host
 from tests.support.platform.clusters import Cluster, example
 from tests.support.platform.platforms import Platform, eventually
-from tests.system.e2e.pooled_clients import answer, login, no_client_notices_a_switchover
+from tests.system.e2e.pooled_clients import TRANSACTIONS, answer, login, no_client_notices_a_switchover
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-poolers")]
 
@@ -19,7 +19,7 @@ EXISTS = "SELECT to_regprocedure('pooler.user_lookup(text)') IS NOT NULL"
 
 
 def test_poolers_accept_all_roles(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
-    cluster = new_cluster().create(**example("pooler"))
+    cluster = new_cluster().create(**example("pooler"), connectionPooler=TRANSACTIONS)
     cluster.wait_settled(members=2)
     eventually(lambda: answer(cluster, "-pooler") == ("app_user", False), "the primary's pooler lets in")
     eventually(lambda: answer(cluster, "-pooler-repl") == ("app_user", True), "the replicas' pooler lets in")

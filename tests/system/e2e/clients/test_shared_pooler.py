@@ -52,6 +52,7 @@ def tenants(place: Platform) -> list[Tenant]:
     api, cluster = place.api, Cluster(place.api, NAME)
     manifest = yaml.safe_load(pgherd(place, "create", NAME, "--dry-run").stdout)
     manifest["spec"]["tenants"] = {"namespaces": ["*"], "maxPerNamespace": TENANTS, "connectionLimit": 50}
+    manifest["spec"]["connectionPooler"]["mode"] = "transaction"
     api.call("POST", place.resources, manifest)
     cluster.wait_settled(members=3)
     names = [f"app{number}" for number in range(TENANTS)]

@@ -18,7 +18,7 @@ from tests.support.platform.pod_admission import ASSIGNED_ID, SIDECAR, admission
 from tests.support.stores.object_stores import BUCKET, S3_KEYS, Servers
 from tests.system.e2e.documented import documented
 from tests.system.e2e.dump_jobs import ended, start_job
-from tests.system.e2e.pooled_clients import answer, no_client_notices_a_switchover
+from tests.system.e2e.pooled_clients import TRANSACTIONS, answer, no_client_notices_a_switchover
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-platforms")]
 
@@ -113,7 +113,7 @@ def test_an_archive_is_read_beside_a_sidecar(admitted: Platform, meshed: Cluster
 @pytest.mark.needs("ipv6")
 @pytest.mark.disruptive
 def test_a_cluster_with_only_ipv6_addresses(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
-    spec = {**example("pooler"), "patroni": SYNCHRONOUS, "connectionPooler": {"numberOfInstances": 1}}
+    spec = {**example("pooler"), "patroni": SYNCHRONOUS, "connectionPooler": {"numberOfInstances": 1, **TRANSACTIONS}}
     cluster = new_cluster().create(**spec)
     cluster.wait_healthy()
     eventually(lambda: answer(cluster, "-pooler") == ("app_user", False), "the primary's pooler serves")

@@ -45,7 +45,7 @@ def check_clients(site: Site, clients: Clients, heir: str, promoted: float) -> N
 def site() -> Iterator[Site]:
     # Without requests, the remaining pods get almost no CPU while the lost node's pods start beside them.
     resources = {"requests": {"cpu": "500m"}}
-    pooler = {"resources": {"requests": {"cpu": "100m"}}}
+    pooler = {"mode": "transaction", "resources": {"requests": {"cpu": "100m"}}}
     with two_nodes(
         patroni=SYNCHRONOUS, resources=resources, enableConnectionPooler=True, connectionPooler=pooler
     ) as made:

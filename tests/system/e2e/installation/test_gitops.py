@@ -119,11 +119,11 @@ def test_a_release_is_deployed_when_it_is_rolled_out_and_only_failovers_warn(apa
         *("Running", "True", 2, first, "18")
     ]
 
-    assert release.deploy(**{**POOLED, "connectionPooler": {"numberOfInstances": 2, "mode": "session"}}) == ""
+    assert release.deploy(**{**POOLED, "connectionPooler": {"numberOfInstances": 2, "mode": "transaction"}}) == ""
     assert release.verdicts[-2:] == ["Progressing", "Healthy"]
     poolers = [pod for name, pod in cluster.children("pods").items() if "pooler" in name]
     serving = [pod["spec"]["containers"][0] for pod in poolers if "deletionTimestamp" not in pod["metadata"]]
-    assert [{"name": "CONNECTION_POOLER_MODE", "value": "session"} in one["env"] for one in serving] == [True, True]
+    assert [{"name": "CONNECTION_POOLER_MODE", "value": "transaction"} in one["env"] for one in serving] == [True, True]
 
     apart.operator.stop()
     try:

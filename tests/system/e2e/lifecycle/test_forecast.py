@@ -76,7 +76,7 @@ MORE: Mapping[str, Mapping[str, Any]] = {
     "another access rule": {"patroni": {"pg_hba": ["local all all trust", "host all all 0.0.0.0/0 md5"]}},
     "the usual access rules": {"patroni": {"pg_hba": None}},
     "a pooler": {"enableConnectionPooler": True},
-    "another mode of the pooler": {"connectionPooler": {"mode": "session"}},
+    "another mode of the pooler": {"connectionPooler": {"mode": "transaction"}},
     "no pooler": {"enableConnectionPooler": False, "connectionPooler": None},
     "a backup job": {"enableLogicalBackup": True, "logicalBackupSchedule": "0 3 * * 1"},
     "no backup job": {"enableLogicalBackup": False, "logicalBackupSchedule": None},

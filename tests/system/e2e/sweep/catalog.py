@@ -42,7 +42,11 @@ GRANT = {"grants[0]": {"role": "shop", "database": "shop", "schema": "public", "
 STORE = {"backup": {"destination": "s3://backups", "endpoint": "http://127.0.0.1:$CLOSED", "secretName": "keys"}}
 WITH_COPY = {"backup": {"copy": {"destination": "gs://offsite", "endpoint": "http://127.0.0.1:$CLOSED"}}}
 TLS = {"tls.secretName": "certificate"}
-POOLER = {"enableConnectionPooler": True, "connectionPooler.numberOfInstances": 1}
+POOLER = {
+    "enableConnectionPooler": True,
+    "connectionPooler.numberOfInstances": 1,
+    "connectionPooler.mode": "transaction",
+}
 MISSING_VALUE = {"name": "TOKEN", "valueFrom": {"secretKeyRef": {"name": "keys", "key": "tokne"}}}
 NO_NODE = {
     "requiredDuringSchedulingIgnoredDuringExecution": {

@@ -92,6 +92,8 @@ Deployment/acid-demo-pooler:
           env:
           - name: CONNECTION_POOLER_DEFAULT_SIZE
             value: '3'
+          - name: CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS
+            value: extra_float_digits
           - name: CONNECTION_POOLER_MAX_CLIENT_CONN
             value: '10000'
           - name: CONNECTION_POOLER_MAX_DB_CONN
@@ -99,7 +101,7 @@ Deployment/acid-demo-pooler:
           - name: CONNECTION_POOLER_MIN_SIZE
             value: '1'
           - name: CONNECTION_POOLER_MODE
-            value: session
+            value: transaction
           - name: CONNECTION_POOLER_PORT
             value: '5432'
           - name: CONNECTION_POOLER_RESERVE_SIZE

@@ -7,8 +7,7 @@ Deployment/acid-demo-pooler:
             terminationMessagePolicy: FallbackToLogsOnError
             env:
               CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS:
-                name: CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS
-                value: extra_float_digits,options,jit
+                value: extra_float_digits,jit
 Deployment/acid-demo-pooler-repl:
   spec:
     template:
@@ -18,5 +17,4 @@ Deployment/acid-demo-pooler-repl:
             terminationMessagePolicy: FallbackToLogsOnError
             env:
               CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS:
-                name: CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS
-                value: extra_float_digits,options,jit
+                value: extra_float_digits,jit

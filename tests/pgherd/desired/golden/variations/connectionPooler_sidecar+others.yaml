@@ -93,7 +93,9 @@ StatefulSet/acid-demo:
             - name: CONNECTION_POOLER_CLIENT_TLS_KEY
               value: /tls/tls.key
             - name: CONNECTION_POOLER_DEFAULT_SIZE
-              value: '1'
+              value: '3'
+            - name: CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS
+              value: extra_float_digits
             - name: CONNECTION_POOLER_GATE_PORT
               value: '8009'
             - name: CONNECTION_POOLER_MAX_CLIENT_CONN
@@ -101,9 +103,9 @@ StatefulSet/acid-demo:
             - name: CONNECTION_POOLER_MAX_DB_CONN
               value: '3'
             - name: CONNECTION_POOLER_MIN_SIZE
-              value: '0'
+              value: '1'
             - name: CONNECTION_POOLER_MODE
-              value: transaction
+              value: session
             - name: CONNECTION_POOLER_PATIENCE
               value: '0'
             - name: CONNECTION_POOLER_PORT

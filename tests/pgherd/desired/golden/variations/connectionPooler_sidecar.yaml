@@ -21,23 +21,25 @@ StatefulSet/acid-demo:
               periodSeconds: 1
             env:
             - name: CONNECTION_POOLER_DEFAULT_SIZE
-              value: '15'
+              value: '44'
+            - name: CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS
+              value: extra_float_digits
             - name: CONNECTION_POOLER_GATE_PORT
               value: '8009'
             - name: CONNECTION_POOLER_MAX_CLIENT_CONN
               value: '10000'
             - name: CONNECTION_POOLER_MAX_DB_CONN
-              value: '30'
+              value: '44'
             - name: CONNECTION_POOLER_MIN_SIZE
-              value: '7'
+              value: '22'
             - name: CONNECTION_POOLER_MODE
-              value: transaction
+              value: session
             - name: CONNECTION_POOLER_PATIENCE
               value: '0'
             - name: CONNECTION_POOLER_PORT
               value: '6432'
             - name: CONNECTION_POOLER_RESERVE_SIZE
-              value: '7'
+              value: '0'
             - name: PGHOST
               value: acid-demo
             - name: PGPASSWORD
@@ -81,23 +83,25 @@ StatefulSet/acid-demo:
               periodSeconds: 1
             env:
             - name: CONNECTION_POOLER_DEFAULT_SIZE
-              value: '15'
+              value: '44'
+            - name: CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS
+              value: extra_float_digits
             - name: CONNECTION_POOLER_GATE_PORT
               value: '8010'
             - name: CONNECTION_POOLER_MAX_CLIENT_CONN
               value: '10000'
             - name: CONNECTION_POOLER_MAX_DB_CONN
-              value: '30'
+              value: '44'
             - name: CONNECTION_POOLER_MIN_SIZE
-              value: '7'
+              value: '22'
             - name: CONNECTION_POOLER_MODE
-              value: transaction
+              value: session
             - name: CONNECTION_POOLER_PATIENCE
               value: '0'
             - name: CONNECTION_POOLER_PORT
               value: '6433'
             - name: CONNECTION_POOLER_RESERVE_SIZE
-              value: '7'
+              value: '0'
             - name: PGHOST
               value: acid-demo-repl
             - name: PGPASSWORD

@@ -5,9 +5,7 @@ Deployment/acid-demo-pooler:
         containers:
           connection-pooler:
             env:
-              CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS:
-                name: CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS
-                value: extra_float_digits
+              CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS: (gone)
 Deployment/acid-demo-pooler-repl:
   spec:
     template:
@@ -15,6 +13,4 @@ Deployment/acid-demo-pooler-repl:
         containers:
           connection-pooler:
             env:
-              CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS:
-                name: CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS
-                value: extra_float_digits
+              CONNECTION_POOLER_EXTRA_IGNORE_STARTUP_PARAMETERS: (gone)

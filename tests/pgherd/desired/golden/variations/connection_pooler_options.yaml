@@ -28,15 +28,11 @@ Deployment/acid-demo-pooler:
             image: bouncer:1
             env:
               CONNECTION_POOLER_DEFAULT_SIZE:
-                value: '6'
+                value: '12'
               CONNECTION_POOLER_MAX_DB_CONN:
                 value: '12'
               CONNECTION_POOLER_MIN_SIZE:
-                value: '3'
-              CONNECTION_POOLER_MODE:
-                value: session
-              CONNECTION_POOLER_RESERVE_SIZE:
-                value: '3'
+                value: '6'
               PGPASSWORD:
                 valueFrom:
                   secretKeyRef:
@@ -69,15 +65,11 @@ Deployment/acid-demo-pooler-repl:
             image: bouncer:1
             env:
               CONNECTION_POOLER_DEFAULT_SIZE:
-                value: '6'
+                value: '12'
               CONNECTION_POOLER_MAX_DB_CONN:
                 value: '12'
               CONNECTION_POOLER_MIN_SIZE:
-                value: '3'
-              CONNECTION_POOLER_MODE:
-                value: session
-              CONNECTION_POOLER_RESERVE_SIZE:
-                value: '3'
+                value: '6'
               PGPASSWORD:
                 valueFrom:
                   secretKeyRef:
