@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 from pgdiagnosis.sql_tokens import Kind, tokens
 
@@ -18,7 +19,7 @@ _BEFORE_SQL_STRING = re.compile(
 )
 _NESTED_STRING = re.compile(r"(?:[EN]|U&)?(?:''|\\+')", re.IGNORECASE)
 _NEXT_RECORD = re.compile(r'\n(?=\d{4}-\d\d-\d\d[ T]|\{")|\Z')
-_SUSPICIOUS = (
+_SUSPICIOUS: tuple[tuple[re.Pattern[str], str | Callable[[re.Match[str]], str]], ...] = (
     # password 'x', password=x, "password": "x", PGPASSWORD=x, aws_secret_access_key = x
     (
         re.compile(
@@ -28,8 +29,11 @@ _SUSPICIOUS = (
         ),
         rf"\1{HIDDEN}",
     ),
-    # scheme://user:password@host
-    (re.compile(r"(://[^:/@\s]+:)[^@\s]+(?:@[^@\s/]*)*(?=@)"), rf"\1{HIDDEN}"),
+    # scheme://user:password@host. The second choice skips text without an @, which would be searched again and again.
+    (
+        re.compile(r"(://[^:/@\s]+:)(?:[^@\s]+(?:@[^@\s/]*)*(?=@)|([^@\s]+))"),
+        lambda found: found[1] + (found[2] or HIDDEN),
+    ),
     (re.compile(r"SCRAM-SHA-256\$\d+:\S+|\bmd5[0-9a-f]{32}\b"), HIDDEN),
     (re.compile(r"(\b(?:Bearer|Basic)\s+)[A-Za-z0-9._~+/=-]{8,}"), rf"\1{HIDDEN}"),
     (re.compile(r"\beyJ[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*"), HIDDEN),

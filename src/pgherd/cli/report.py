@@ -1,8 +1,8 @@
 """``pgherd report``: a support bundle that can be shared.
 
-Invariant: it contains no Secret value, environment value, key or password. :mod:`pgherd.facts.redaction` first hides
-sensitive fields, then scrubs all text for their values and for anything that looks like a secret. Unreadable parts are
-listed in ``about.txt`` and do not fail the command.
+Invariant: it contains no Secret value, environment value, key, password or row value.
+:mod:`pgherd.facts.redaction` first hides sensitive fields, then scrubs all text for their values and for anything that
+looks like a secret. Unreadable parts are listed in ``about.txt`` and do not fail the command.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from typing import Any
 import msgspec
 import yaml
 
+from pgdiagnosis.log_texts import masked_lines
 from pgherd import __version__
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
@@ -46,8 +47,9 @@ SHORTEST_VARIABLE = 8
 """Shorter values may be ordinary words like "true", so they are hidden only in their own field."""
 README = """Report on {cluster}, collected at {time} with pgherd {version} from {server}.
 
-Passwords, keys and environment values are replaced with {hidden}. Names of objects, databases, roles
-and hosts are included, as are SQL statements in the server's log. Review the report before you send it.
+Passwords, keys and environment values are replaced with {hidden}. The server's log has no row values,
+and its statements have no constants. Names of objects, databases, roles and hosts are included.
+Review the report before you send it.
 """
 
 
@@ -174,7 +176,8 @@ async def _logs(session: Session, pods: Mapping[str, str], settings: Settings | 
 
 
 async def _log(session: Session, pod: Ref[Any], options: LogOptions) -> str:
-    return "\n".join([line async for line in session.kube.logs(pod, options)]) + "\n"
+    """Spilo and earlier images do not mask row values themselves."""
+    return "\n".join(masked_lines([line async for line in session.kube.logs(pod, options)])) + "\n"
 
 
 def _hidden(value: Any) -> Iterator[str]:

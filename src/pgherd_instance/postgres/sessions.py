@@ -10,6 +10,7 @@ from typing import Any, LiteralString
 import psycopg
 from psycopg.conninfo import make_conninfo
 
+from pgdiagnosis import log_texts
 from pgherd_instance.postgres import connection
 from pgjobs.session_options import USUAL_DEFAULTS
 
@@ -69,5 +70,12 @@ def exclusively(conninfo: str, key: int) -> Iterator[None]:
 
 
 def message(error: psycopg.Error) -> str:
-    """Return the server's message without its details, or else that of the driver."""
-    return error.diag.message_primary or str(error).strip()
+    """Return the server's message without details and row values, or else that of the driver."""
+    if not error.diag.message_primary:
+        return str(error).strip()
+    return log_texts.error_message(error.diag.message_primary, error.sqlstate or "", error.diag.context or "")
+
+
+def described(error: Exception) -> str:
+    """Return the text of any error. That of a psycopg.Error would have its details, which quote rows."""
+    return message(error) if isinstance(error, psycopg.Error) else str(error).strip()

@@ -1,4 +1,4 @@
-"""Writes PostgreSQL's log to standard output as JSON, and extracts the events that a diagnosis needs.
+"""Writes PostgreSQL's log to standard output as JSON without row values, and extracts the events for a diagnosis.
 
 PostgreSQL never writes to the pipe itself. If the container runtime stops reading, only this thread waits.
 """
@@ -26,7 +26,6 @@ from pgherd_instance.sampler.log_file import LogFile, Record
 INTERVAL = 1.0
 MOST_LINES = 500
 """Lines per interval. Beyond that, only warnings, errors and slow statements are forwarded."""
-LONGEST_FIELD = 16_000
 MOST_CHANGES = 10
 RECENT_ERROR = 30.0
 """Seconds for which an error of the WAL receiver counts. PostgreSQL tries again every five."""
@@ -73,7 +72,7 @@ class Events:
             self._note_statement(statement[1], record)
 
     def _note_statement(self, statement: str, record: Record) -> None:
-        text = normalized(statement[:LONGEST_FIELD])
+        text = normalized(statement[: log_texts.LONGEST_FIELD])
         is_bootstrap = record.get("remote_host") == "[local]" and "application_name" not in record
         if not is_bootstrap and (ddl := _DDL.search(text[:100])):
             names = (("role", "user"), ("application", "application_name"), ("from", "remote_host"))
@@ -152,10 +151,7 @@ def _is_important(record: Record) -> bool:
 
 
 def _line(record: Record) -> bytes:
-    texts = {name: str(record[name])[:LONGEST_FIELD] for name in log_texts.TEXTS if name in record}
-    safe = log_texts.masked(texts) if files.is_enabled("STATEMENT_TEXTS") else log_texts.withheld(texts)
-    kept = {name: value for name, value in record.items() if name in safe or name not in texts}
-    return msgspec.json.encode(kept | safe) + b"\n"
+    return msgspec.json.encode(log_texts.masked(record, with_statements=files.is_enabled("STATEMENT_TEXTS"))) + b"\n"
 
 
 def _time(record: Record) -> float:

@@ -1,4 +1,4 @@
-"""PostgreSQL's CSV log as JSON: complete, in order, without passwords, and bounded."""
+"""PostgreSQL's CSV log as JSON: complete, in order, without values, and bounded."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
+from pgdiagnosis.log_texts import masked_lines
+from pgherd_instance.postgres import sessions
 from pgherd_instance.sampler.log_file import PIECE, LogFile
 from pgherd_instance.sampler.log_forwarder import LogForwarder
 from tests.pgherd_instance.sampler.shops import running_shop
@@ -37,7 +39,7 @@ def append(file: Path, text: str) -> None:
 
 
 @pytest.mark.system
-def test_records_equal_the_servers_own_jsonlog_except_for_passwords() -> None:
+def test_records_equal_the_servers_own_jsonlog_except_for_constants() -> None:
     with running_shop(log_destination="csvlog,jsonlog") as shop:
         for statement in ('SELECT\n"a,""b" FROM nothing', "ALTER ROLE absent PASSWORD 'hunter2'", "SELECT 1 / 0"):
             with pytest.raises(psycopg.Error):
@@ -48,7 +50,7 @@ def test_records_equal_the_servers_own_jsonlog_except_for_passwords() -> None:
         )
         ours, theirs = (
             [record for record in map(json.loads, text.splitlines()) if record["error_severity"] == "ERROR"]
-            for text in (shop.output.getvalue(), file.read_text().replace("'hunter2'", "********"))
+            for text in (shop.output.getvalue(), file.read_text().replace("'hunter2'", "?").replace("1 / 0", "? / ?"))
         )
     assert len(ours) == 3
     # The server counts each destination's lines separately.
@@ -103,11 +105,85 @@ SECRET_STATEMENTS = (
 @pytest.mark.system
 def test_no_secret_is_forwarded_and_no_constant_is_stored() -> None:
     with running_shop(log_statement="all", log_min_duration_statement="0") as shop:
-        for statement in (*SECRET_STATEMENTS, "SELECT 'the end'"):
+        for statement in (*SECRET_STATEMENTS, "SELECT 1 AS the_end"):
             with contextlib.suppress(psycopg.Error):
                 shop.sql(statement, host="127.0.0.1")
-        eventually(lambda: shop.forwarder.forward() or b"'the end'" in shop.output.getvalue())
+        eventually(lambda: shop.forwarder.forward() or b"the_end" in shop.output.getvalue())
         (change,) = (one for one in shop.forwarder.take_events().changes if "cards" in str(one))
     assert "VALUES ($1, $2)" in str(change)
     assert [line for line in shop.output.getvalue().splitlines() if b"hunter2" in line] == []
     assert b"ALTER ROLE absent PASSWORD" in shop.output.getvalue()
+
+
+CARD, NAME = "4111111111111111", "Zelda"
+TABLES = """
+CREATE TABLE cards (n bigint PRIMARY KEY, name text CHECK (length(name) < 9), age int);
+CREATE FUNCTION refuse(state text) RETURNS void LANGUAGE plpgsql AS $$
+  DECLARE who text := (SELECT name FROM cards);
+  BEGIN RAISE 'relation "%" does not exist', who USING ERRCODE = state, DETAIL = who, HINT = who; END$$;
+CREATE FUNCTION again() RETURNS void LANGUAGE plpgsql AS $$BEGIN INSERT INTO cards SELECT * FROM cards; END$$;
+"""
+WITH_VALUES = (
+    f"INSERT INTO cards VALUES ({CARD}, '{NAME}') -- {NAME}",
+    f"INSERT INTO cards VALUES ({CARD}, '{NAME}')",
+    f"INSERT INTO cards VALUES (2, 'a\n{NAME} {NAME}')",
+    f"INSERT INTO cards VALUES (3, 'O'{NAME} lives here')",
+    "SELECT name::int FROM cards",
+    "SELECT n::text::int FROM cards",
+    "SELECT ('{' || name)::json FROM cards",
+    "SELECT to_date(name, 'YYYY') FROM cards",
+    "SELECT now() AT TIME ZONE name FROM cards",
+    "SELECT refuse('P0001')",
+    "SELECT refuse('42P01')",
+    "SELECT again()",
+    f"DO $$BEGIN RAISE LOG 'statement: {NAME}'; EXECUTE 'SELECT {CARD} FROM absent'; END$$",
+    f"PREPARE p AS SELECT * FROM cards WHERE n = {CARD} AND name = $1; EXECUTE p('{NAME}')",
+    "SELECT * FORM cards",
+)
+USEFUL = (
+    'duplicate key value violates unique constraint "cards_pkey"',
+    "Key (n) [withheld]",
+    "INSERT INTO cards VALUES (?, ?)",
+    "invalid input syntax for type integer [withheld]",
+    "COPY cards, line 1, column age [withheld]",
+    "PL/pgSQL function refuse(text) line 3 at RAISE",
+    'relation "absent" does not exist',
+    'syntax error at or near "FORM"',
+    "SELECT * FROM cards WHERE name = $1",
+    "database system is ready to accept connections",
+)
+
+
+@pytest.mark.system
+def test_no_row_value_leaves_the_volume() -> None:
+    settings = {
+        "log_destination": "csvlog,jsonlog,stderr",
+        "log_min_duration_statement": "0",
+        "log_parameter_max_length_on_error": "-1",
+    }
+    with running_shop(**settings) as shop:
+        shop.sql(TABLES)
+        session, reported = shop.connect(), []
+        for statement in WITH_VALUES:
+            try:
+                session.execute(statement.encode())
+            except psycopg.Error as error:
+                reported += [] if "O'" in statement else [sessions.message(error)]
+        session.execute("SELECT * FROM cards WHERE name = %s", [NAME])
+        with pytest.raises(psycopg.Error):
+            session.execute("SELECT %s::int", [NAME])
+        with pytest.raises(psycopg.Error), session.cursor().copy("COPY cards FROM stdin") as copy:
+            copy.write(f"5\tjoe\t{NAME}\n")
+        shop.sql("SELECT 1 AS the_end")
+        eventually(lambda: shop.forwarder.forward() or b"the_end" in shop.output.getvalue())
+        files = {file.suffix: file.read_text() for file in (shop.folder / "pg_log").iterdir()}
+    ours = shop.output.getvalue().decode().splitlines()
+    assert masked_lines(ours) == ours, "a report changes nothing in the log of this image"
+    # Earlier images forward the records of jsonlog. Without the collector, the server writes text.
+    for lines in (ours, *(masked_lines(files[suffix].splitlines()) for suffix in (".json", ".log"))):
+        log = "\n".join(lines).replace('\\"', '"')
+        is_text = not log.startswith("{")
+        assert [line for line in log.splitlines() if CARD in line or NAME.lower() in line.lower()] == []
+        assert [text for text in USEFUL if text not in log and not (is_text and ("?" in text or "FORM" in text))] == []
+    assert [message for message in reported if CARD in message or NAME in message] == []
+    assert f"Key (n)=({CARD})" in files[".csv"]

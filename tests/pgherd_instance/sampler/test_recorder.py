@@ -60,7 +60,7 @@ def test_texts_can_be_withheld(shop: Shop, monkeypatch: pytest.MonkeyPatch) -> N
     frame = shop.frame_with(lambda frame: frame.causes and b"by zero" in shop.output.getvalue())
     assert frame.causes[0].cause == Kind.IDLE_TRANSACTION
     assert frame.causes[0].evidence[0].startswith("waiting: (")
-    assert b"ms  statement: (text withheld)" in shop.output.getvalue()
+    assert b"ms  statement: [withheld]" in shop.output.getvalue()
     assert b"orders" not in shop.output.getvalue() + (shop.store.recent / "recent.jsonl").read_bytes()
 
 

@@ -63,6 +63,7 @@ def knows_the_usual_lookup(reader: Reader) -> bool:
 def test_monitoring() -> None:
     with reading("monitoring.md") as reader:
         reader.create(**PREPARED)
+        assert "message" in reader.run("postgres_log")
         reader.run("log_statement")
-        reader.sql("SELECT 'from the application'", user="shop_writer_user")
-        reader.run("--follow", on={"from the application": reader.shell.press_ctrl_c}, status=130)
+        reader.sql("SELECT 1 AS from_the_application", user="shop_writer_user")
+        reader.run("--follow", on={"from_the_application": reader.shell.press_ctrl_c}, status=130)

@@ -9,6 +9,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
+from pgdiagnosis import log_texts
+
 SETTINGS = {"log_line_prefix": "%m [%p] %b %e ", "lc_messages": "C", "log_min_messages": "warning"}
 """Parameters that give the log the form that is read here."""
 LONGEST = 600
@@ -44,7 +46,7 @@ class Evidence:
         # Class 57 has the messages of a shutdown.
         if record is None or record["state"].startswith("57"):
             return
-        message = record["message"].strip()[:LONGEST]
+        message = log_texts.error_message(record["message"].strip(), record["state"], "")[:LONGEST]
         self.error = self.error or message
         process = "startup" if record["pid"] == self.startup_pid else record["process"]
         if file := _UNFETCHED.match(message):

@@ -138,7 +138,7 @@ def examine(programs: Path, socket: str, superuser: str) -> Count:
                 _check_b_trees(login, database)
         counts = [rows for database in databases for rows in _tables(login, database)]
     except psycopg.Error as error:
-        raise Inconclusive(f"a table cannot be read: {error}") from None
+        raise Inconclusive(f"a table cannot be read: {sessions.message(error)}") from None
     return Count(len(counts), sum(counts))
 
 
@@ -151,7 +151,7 @@ def _check_b_trees(login: _Login, database: str) -> None:
             try:
                 connection.execute(SQL("SELECT {}.bt_index_check({}::oid, true)").format(Identifier(schema), oid))
             except psycopg.Error as error:
-                raise Inconclusive(f"amcheck: index {name} of database {database}: {error}") from None
+                raise Inconclusive(f"amcheck: index {name} of database {database}: {sessions.message(error)}") from None
 
 
 def _run(command: list[str], damage: re.Pattern[str], options: str = "") -> None:

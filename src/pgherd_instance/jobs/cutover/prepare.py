@@ -17,7 +17,7 @@ from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.runner import Job, JobType
-from pgherd_instance.postgres import postmaster
+from pgherd_instance.postgres import postmaster, sessions
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import processes
@@ -52,7 +52,7 @@ def _run(prepare: Prepare, job: Job) -> None:
         _ignore_cancellations()
         if isinstance(error, _Cancelled):
             _stop_programs(layout)
-        problem = str(error).strip() + _delete_new_data(layout, is_cancelled=isinstance(error, _Cancelled))
+        problem = sessions.described(error) + _delete_new_data(layout, is_cancelled=isinstance(error, _Cancelled))
         own_extensions.create_again(layout)
         job.say(Phase.FAILED, problem)
         logger.error("%s", problem)

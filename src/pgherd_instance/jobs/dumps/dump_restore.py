@@ -24,6 +24,7 @@ from pgarchive.compression import decompress
 from pgarchive.errors import Missing
 from pgarchive.progress import Progress, readable
 from pgarchive.store import Store
+from pgdiagnosis import log_texts
 from pgherd_instance.jobs.dumps import dump_store
 from pgherd_instance.jobs.dumps.dump_files import GLOBALS, StoredFile
 from pgherd_instance.replication import subscriptions
@@ -192,7 +193,7 @@ def _feed(command: Sequence[str], content: Iterable[bytes]) -> list[str]:
                 # The buffer may hold data that can no longer be flushed.
                 with contextlib.suppress(BrokenPipeError):
                     program.stdin.close()
-            lines = output.result().decode(errors="replace").splitlines()
+            lines = list(log_texts.client_errors(output.result().decode(errors="replace").splitlines()))
     for line in lines:
         logger.info("%s: %s", command[0], line)
         if "ERROR:" in line and not EXPECTED.search(line):

@@ -17,6 +17,7 @@ from pgherd_instance.generations.switch import Steps
 from pgherd_instance.jobs.logical_upgrade import differences, publisher, rollback, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import WAL_FOR_COPIES, private_conninfo, subscriber_server
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
+from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.data_directory import delete_scratch, recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
@@ -63,7 +64,7 @@ def complete(layout: InstanceLayout, entry: Journal) -> None:
                     position = publisher.publish(new, holds=False)
                     rollback.write(layout, rollback.Note(layout.previous(entry.identifiers[0]).name, position))
     except (InstanceError, psycopg.Error) as error:
-        raise InstanceError(f"the last changes did not reach the new version: {str(error).strip()}") from None
+        raise InstanceError(f"the last changes did not reach the new version: {sessions.described(error)}") from None
 
 
 def _before_upgrade(layout: InstanceLayout, entry: Journal) -> Path:

@@ -86,7 +86,7 @@ def main(_: Sequence[str]) -> int:
         _take_last_sequences(layout, note)
     except psycopg.OperationalError as error:
         # The server may be starting or stopping. The supervisor retries.
-        logger.info("replication to the previous version is interrupted: %s", str(error).strip())
+        logger.info("replication to the previous version is interrupted: %s", sessions.described(error))
         return 1
     end_replication(layout)
     logger.warning("replication to the previous version has ended: %s", reason)

@@ -56,7 +56,7 @@ def test_an_incident_from_the_lock_to_the_history(shared: Platform, new_cluster:
         "the event is written",
     )
     log = pgherd(shared, "logs", cluster.name)
-    assert "LOG:  statement: CREATE ROLE clerk PASSWORD ********" in log
+    assert "LOG:  statement: CREATE ROLE clerk PASSWORD ?" in log
     assert "no action. I am" not in log
 
 

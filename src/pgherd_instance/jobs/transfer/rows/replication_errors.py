@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 import psycopg
 
+from pgdiagnosis import log_texts
 from pgherd_instance.jobs.transfer.rows import direct, replication
 from pgherd_instance.jobs.transfer.schema import remedies
 from pgherd_instance.jobs.transfer.servers import failures
@@ -125,7 +126,8 @@ class ErrorFinder:
             fix = f"look there for the errors of the subscription {replication.name_of(link)}"
             return f"{problem}, and pgherd cannot read the reason in the log of {link.target.server}{failures.FIX}{fix}"
         fix = failures.fix_for(error.sqlstate) + (f"; or pass --exclude-table {'.'.join(table.parts)}" if table else "")
-        return f"{problem}: {error.message}{failures.in_function(error.context)}{failures.FIX}{fix}"
+        message = log_texts.error_message(error.message, error.sqlstate, error.context)
+        return f"{problem}: {message}{failures.in_function(error.context)}{failures.FIX}{fix}"
 
 
 def last_error(link: Link) -> LoggedError | None:

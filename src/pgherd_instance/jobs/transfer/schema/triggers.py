@@ -102,7 +102,8 @@ def _trial(source: Database, *, replicates: bool) -> tuple[str, set[str]]:
                     continue
                 # Other parts of the check report missing privileges. Only an error in a function has a context.
                 is_own = isinstance(error, errors.InsufficientPrivilege) and not error.diag.context
-                return "" if is_own else first_line(error), written
+                # An event trigger gets no rows, so its own words are safe.
+                return "" if is_own else error.diag.message_primary or first_line(error), written
             if statement not in SCRATCH:
                 written |= {name for name, _ in set(source.run(WRITTEN).fetchall()) - before}
     return "", written

@@ -25,6 +25,7 @@ from psycopg.pq import TransactionStatus
 
 from pgherd_instance.jobs.transfer.servers import state_storage
 from pgherd_instance.jobs.transfer.servers.state import TransferState
+from pgherd_instance.postgres import sessions
 from pgherd_instance.replication import Session, event_triggers
 from pgherd_instance.replication.event_triggers import SILENCE, QuietSession
 from pgherd_instance.system.errors import FixableError
@@ -355,5 +356,4 @@ def requested(request: TransferRequest, source: Server) -> list[tuple[str, str]]
 
 def first_line(error: Exception) -> str:
     """Describe an error without the statement or the row, which may hold secrets."""
-    primary = error.diag.message_primary if isinstance(error, psycopg.Error) else None
-    return (primary or str(error)).strip().partition("\n")[0]
+    return sessions.described(error).strip().partition("\n")[0]

@@ -26,7 +26,8 @@ CREATE TABLE numbers (n int PRIMARY KEY, g int GENERATED ALWAYS AS (picky(n)) ST
 """
 """The source is older than 18, so only the target refuses the number."""
 REFUSED = (
-    "the rows of public.numbers cannot arrive in database {} of this cluster: not 13, in the function public.picky"
+    "the rows of public.numbers cannot arrive in database {} of this cluster: "
+    "SQLSTATE P0001 [withheld], in the function public.picky"
 )
 SLUGS = """
 CREATE FUNCTION inner_slug(t text) RETURNS text LANGUAGE sql IMMUTABLE RETURN lower(t);
