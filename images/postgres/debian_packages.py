@@ -4,9 +4,11 @@
 
 ``pgdg`` adds the PostgreSQL project's repository, or the mirror in the variables ``PGDG_MIRROR`` and ``PGDG_KEY``.
 ``auto`` does the same, but continues with the base image's repository if that one cannot be read. With both, a version
-without a package is left to its pinned build, or is omitted if the variable ``UNPINNED_MAJORS`` lists it.
+without a package is left to its pinned build, unless the variable ``UNPINNED_MAJORS`` lists it.
 ``debian`` uses the base image's repository, which has one major version. A newer one comes from Debian's testing or
 experimental release, together with its C library. ``wheels`` leaves all versions to their pinned builds.
+
+Only ``wheels`` gives servers that lack known fixes. The other sources leave those versions out.
 
 A missing required extension fails the build. Other extensions are skipped with a message.
 """
@@ -24,11 +26,16 @@ import extensions
 from debian_archive import BASE, EXPERIMENTAL, RELEASE_LIST, TESTING, add_releases, read, run, say
 from origins import DEBIAN, PGDG, PINNED, Origins
 
+from pgjobs.server_versions import ServerVersion
+
 AUTO = "auto"
 PGDG_ADDRESS = "https://apt.postgresql.org/pub/repos/apt"
 PGDG_KEY = Path("/usr/share/postgresql-common/pgdg/apt.postgresql.org.asc")
 MIRROR_KEY = Path("/etc/apt/keyrings/pgdg-mirror.asc")
 PGDG_LIST = Path("/etc/apt/sources.list.d/pgdg.list")
+CURRENT_PINS = ("13",)
+"""The majors whose pinned build has all known fixes. A test compares this with the pins."""
+TRIAL = "For a trial, POSTGRESQL_SOURCE=wheels takes builds that lack security fixes."
 NEW_CLUSTERS = Path("/etc/postgresql-common/createcluster.conf")
 PREFERENCES = Path("/etc/apt/preferences.d/libpq")
 # In addition to the wheels' own dependencies.
@@ -55,12 +62,16 @@ def install(source: str, majors: list[str], *, preview: bool = False) -> None:
     if source in (AUTO, PGDG):
         origins.notes += add_pgdg(origins.previews, is_required=source == PGDG)
     for major in sorted(majors, key=int):
-        if origin := install_server(source, major, preview=preview):
-            origins.servers[major] = origin
-        elif major in os.environ.get("UNPINNED_MAJORS", "").split():
-            origins.notes.append(f"PostgreSQL {major} is left out: this architecture has no package or pinned build.")
+        offered = None if source == PINNED else offered_version(source, major)
+        if source != PINNED and not preview and (reason := against(major, offered)):
+            origins.notes.append(f"PostgreSQL {major} is left out: {reason}.")
         else:
-            origins.servers[major] = PINNED
+            origins.servers[major] = install_server(major, preview=preview) if offered or preview else PINNED
+        RELEASE_LIST.unlink(missing_ok=True)
+    if not origins.servers.keys() >= set(majors):
+        origins.notes.append(TRIAL)
+    if not origins.servers:
+        raise SourceError("\n".join(["MAJORS: no version is left.", *origins.notes]))
     if origins.majors_from(PINNED):
         apt_install(*LIBRARIES_FOR_WHEELS)
     shutil.rmtree(SOCKETS, ignore_errors=True)
@@ -75,20 +86,30 @@ def install_common() -> None:
     NEW_CLUSTERS.write_text(text)
 
 
-def install_server(source: str, major: str, *, preview: bool) -> str | None:
-    """Install a version with its extensions, and return its origin. Return None if it needs a pinned build."""
-    if source == PINNED:
-        return None
-    server, known = f"postgresql-{major}", available()
-    if server not in known and source == DEBIAN:
+def offered_version(source: str, major: str) -> str | None:
+    """Return the version of the server's package, or None if there is none."""
+    server = f"postgresql-{major}"
+    if server not in available() and source == DEBIAN:
         add_newer_debian(major)
-        known = available()
-    elif server not in known and not preview:
+    if server not in available():
         return None
-    apt_install(*chosen(major, known, preview=preview))
-    origin = origin_of(server)
-    RELEASE_LIST.unlink(missing_ok=True)
-    return origin
+    found = re.search(r"(?m)^Version: (\S+)", read("apt-cache", "show", "--no-all-versions", server))
+    return found[1] if found else None
+
+
+def against(major: str, offered: str | None) -> str:
+    """Return why a released version is left out; empty if its package or pinned build has all known fixes."""
+    if offered is None:
+        is_pinned = major in CURRENT_PINS and major not in os.environ.get("UNPINNED_MAJORS", "").split()
+        return "" if is_pinned else "it has no package, and no pinned build with all known fixes"
+    version = ServerVersion.parse(offered.replace("~", ""))
+    return f"its package {version} lacks the fixes of {version.latest}" if version.is_outdated else ""
+
+
+def install_server(major: str, *, preview: bool) -> str:
+    """Install a version with its extensions, and return its origin."""
+    apt_install(*chosen(major, available(), preview=preview))
+    return origin_of(f"postgresql-{major}")
 
 
 def origin_of(package: str) -> str:
@@ -119,7 +140,7 @@ def add_pgdg(previews: list[str], *, is_required: bool) -> list[str]:
         ]
         if is_required:
             raise SourceError(" ".join(["POSTGRESQL_SOURCE=pgdg:", *notes])) from None
-        say(f"{notes[0]} Continuing with Debian's packages and pinned builds.")
+        say(f"{notes[0]} Continuing with Debian's packages.")
         PGDG_LIST.unlink()
         return notes
     return []

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import json
 import os
 import platform
 import re
@@ -17,6 +18,7 @@ import pytest
 
 from localkube.node.installation import PackageError
 from localkube.node.packages import MAJORS, PREVIEWS
+from localkube.node.wheels import PINS
 from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 from pgherd_instance.config import defaults
 from pgjobs.server_versions import ServerVersion
@@ -124,6 +126,17 @@ def test_a_pinned_build_must_have_the_documented_extensions(recipe: Recipe, majo
     documented = set(re.findall(r"\w+", " ".join(rows)))
     promised = recipe("try_servers").promised(str(major), recipe("origins").Origins({str(major): "wheels"}))
     assert promised - {"postgis"} == documented - {"postgis"}, "PostGIS depends on the architecture"
+
+
+def test_versions_that_lack_fixes_are_left_out(recipe: Recipe) -> None:
+    packages, latest = recipe("debian_packages"), ServerVersion(17, 0).latest
+    assert packages.against("17", f"{latest}-0+deb13u1") == ""
+    assert packages.against("17", "17.2-1.pgdg130+1") == f"its package 17.2 lacks the fixes of {latest}"
+    locked = json.loads((ROOT / "src/localkube/node/programs.json").read_text())
+    pins = {major: pin[0] for major, pin in PINS.items()}
+    pins |= {int(name[-2:]): one["x86_64"]["version"] for name, one in locked.items() if name.startswith("postgresql ")}
+    kept = {major for major in pins if not packages.against(str(major), None)}
+    assert kept == {major for major, pin in pins.items() if not ServerVersion.parse(pin).is_outdated}
 
 
 def test_the_summary_names_a_server_that_lacks_fixes(recipe: Recipe) -> None:
