@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import contextlib
+import gzip
 import json
 import os
 import subprocess
 import sys
 from collections.abc import Callable
+from pathlib import Path
 
+import psycopg
 import pytest
 
 from tests.support.platform.clusters import Cluster
@@ -58,6 +61,30 @@ def test_an_incident_from_the_lock_to_the_history(shared: Platform, new_cluster:
     log = pgherd(shared, "logs", cluster.name)
     assert "LOG:  statement: CREATE ROLE clerk PASSWORD ?" in log
     assert "no action. I am" not in log
+
+
+@pytest.mark.long
+def test_no_row_value_is_in_the_log_or_the_report(
+    shared: Platform, new_cluster: Callable[[], Cluster], tmp_path: Path
+) -> None:
+    cluster, card, name = new_cluster().create(numberOfInstances=1), "4111111111111111", "Zelda"
+    cluster.wait_settled(members=1)
+    with cluster.connect() as session:
+        session.execute("CREATE TABLE cards (n text PRIMARY KEY)")
+        with pytest.raises(psycopg.errors.UniqueViolation):
+            session.execute(f"INSERT INTO cards VALUES ('{card}'), ('{card}')".encode())
+        session.execute("SELECT pg_sleep(0.6), %s::text", [name])
+    log = eventually(
+        lambda: "pg_sleep(?)" in (text := pgherd(shared, "logs", cluster.name, "--raw")) and text, "it is forwarded"
+    )
+    pgherd(shared, "report", cluster.name, "--file", str(tmp_path / "report.tar.gz"))
+    for text in (log, gzip.decompress((tmp_path / "report.tar.gz").read_bytes()).decode()):
+        assert "duplicate key value violates unique constraint" in text
+        assert card not in text
+        assert name not in text
+    assert card in pgherd(shared, "logs", cluster.name, "--postgres")
+    query = "SELECT message, detail, query FROM postgres_log WHERE sql_state_code = '23505'"
+    assert card in pgherd(shared, "psql", cluster.name, "-d", "postgres", "-c", query)
 
 
 @pytest.mark.long
