@@ -176,6 +176,29 @@ rules:
   - patch
   - delete
 - apiGroups:
+  - networking.k8s.io
+  resources:
+  - networkpolicies
+  verbs:
+  - create
+  - get
+  - list
+  - watch
+  - patch
+  - delete
+- apiGroups:
+  - cilium.io
+  resources:
+  - ciliumnetworkpolicies
+  verbs:
+  - list
+- apiGroups:
+  - crd.projectcalico.org
+  resources:
+  - networkpolicies
+  verbs:
+  - list
+- apiGroups:
   - ''
   resources:
   - events
@@ -210,6 +233,18 @@ rules:
   - rolebindings
   verbs:
   - get
+- apiGroups:
+  - cilium.io
+  resources:
+  - ciliumclusterwidenetworkpolicies
+  verbs:
+  - list
+- apiGroups:
+  - crd.projectcalico.org
+  resources:
+  - globalnetworkpolicies
+  verbs:
+  - list
 - apiGroups:
   - scheduling.k8s.io
   resources:

@@ -44,8 +44,7 @@ from pgherd.kube.client import Kube, Selection, connect
 from pgherd.kube.election import Election, LeaseSettings, lease_name
 from pgherd.kube.events import Recorder
 from pgherd.kube.queue import Priority, Queue, work
-from pgherd.kube.resources import CHILDREN, LOGIN_REQUESTS, NODES, OPTIONAL, POSTGRESQLS
-from pgherd.observe.children import on_request
+from pgherd.kube.resources import CHILDREN, LOGIN_REQUESTS, NETWORK_POLICIES, NODES, OPTIONAL, POSTGRESQLS
 from pgherd.observe.databases import Databases
 from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.observer import Observer
@@ -123,7 +122,7 @@ async def _operate(kube: Kube, options: Options) -> None:
         await registration.register(kube, definitions, patience)
     controller_id = environment.get("CONTROLLER_ID", "")
     election = Election(kube, LeaseSettings(namespace, lease_name(controller_id)))
-    followed = (POSTGRESQLS, *CHILDREN, *OPTIONAL, *on_request(config), NODES, LOGIN_REQUESTS)
+    followed = (POSTGRESQLS, *CHILDREN, *OPTIONAL, NETWORK_POLICIES, NODES, LOGIN_REQUESTS)
     caches = Caches(config.kubernetes.cluster_name_label, followed)
     async with session() as http:
         writing = kube.guarded(election.guard, caches)

@@ -466,7 +466,7 @@ spec:
                     type: boolean
                     description: Give each cluster a NetworkPolicy that lets only its own pods and the operator reach Patroni's
                       API, and `network_policy_clients` the database. `false` deletes the policies. If unset, existing policies
-                      are left alone.
+                      are left alone, and a Spilo cluster that no policy selects gets one that closes only Patroni's port.
                   network_policy_clients:
                     type: array
                     items:

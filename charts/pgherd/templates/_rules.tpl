@@ -83,11 +83,16 @@ and patch. Caching it needs list and watch.
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [create, get, list, watch, patch, delete]
-{{- if kindIs "bool" ($config.kubernetes).enable_network_policies }}
+# Patroni's port of Spilo gets a policy, unless that could widen another one.
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [create, get, list, watch, patch, delete]
-{{- end }}
+- apiGroups: [cilium.io]
+  resources: [ciliumnetworkpolicies]
+  verbs: [list]
+- apiGroups: [crd.projectcalico.org]
+  resources: [networkpolicies]
+  verbs: [list]
 # Only events say why Kubernetes refuses a pod or a volume.
 - apiGroups: [""]
   resources: [events]
@@ -123,6 +128,13 @@ and patch. Caching it needs list and watch.
   resources: [persistentvolumes]
   verbs: [get{{ if eq $volumes "ebs" }}, patch{{ end }}]
 {{- end }}
+# A policy for Patroni's port of Spilo could widen these.
+- apiGroups: [cilium.io]
+  resources: [ciliumclusterwidenetworkpolicies]
+  verbs: [list]
+- apiGroups: [crd.projectcalico.org]
+  resources: [globalnetworkpolicies]
+  verbs: [list]
 # No pod starts without its priority class: a rolling update waits for one that does not exist.
 - apiGroups: [scheduling.k8s.io]
   resources: [priorityclasses]

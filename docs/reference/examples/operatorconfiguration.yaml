@@ -194,7 +194,8 @@ configuration:
     enable_pod_disruption_budget: true
     # Give each cluster a NetworkPolicy that lets only its own pods and the operator reach Patroni's
     # API, and `network_policy_clients` the database. `false` deletes the policies. If unset, existing
-    # policies are left alone.
+    # policies are left alone, and a Spilo cluster that no policy selects gets one that closes only
+    # Patroni's port.
     enable_network_policies: true
     # Namespaces and address ranges (`10.0.0.0/8`) that may reach PostgreSQL and the poolers. Empty:
     # no restriction.

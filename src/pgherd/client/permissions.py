@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from pgherd.errors import KubernetesError, NotFound
+from pgherd.errors import KubernetesError
 from pgherd.kube import views
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
@@ -48,12 +48,3 @@ async def may(kube: Kube, right: Right, namespace: str = "") -> bool:
             return True
         raise
     return bool(views.mapping.decode(body).get("status", {}).get("allowed"))
-
-
-async def is_served(kube: Kube, resource: Resource[Any]) -> bool:
-    """True if the API server has this custom kind. Every user may ask for that, unlike for its CRD."""
-    try:
-        body = await kube.connection.fetch(Call("GET", f"/apis/{resource.api_version}", f"discover {resource}"))
-    except NotFound:
-        return False
-    return any(listed["name"] == resource.plural for listed in views.mapping.decode(body).get("resources") or ())

@@ -31,6 +31,7 @@ from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.refusals import Refusals
 from pgherd.facts.replication import Replication
 from pgherd.facts.secret_owner import Recipient
+from pgherd.facts.services import NamespacePolicies
 from pgherd.facts.source import Follower, Server, Source, SourceCluster
 from pgherd.facts.store import Store, recorded_store
 from pgherd.facts.teams import Teams
@@ -39,7 +40,7 @@ from pgherd.facts.trials import NO_RESULTS, TrialResults
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View, fields
 from pgherd.facts.volume_kinds import DATA, KINDS, WAL, VolumeKind
-from pgherd.facts.workloads import BudgetSelector, Deployment, StatefulSet
+from pgherd.facts.workloads import Deployment, LabelSelector, StatefulSet
 from pgjobs.image_needs import Needs
 from pgjobs.keys import RECORDED_STORE
 from pgjobs.wal_volume import Stage
@@ -66,6 +67,7 @@ class Observed:
     ``rollout_wait_reason``: why the cluster waits for a rollout slot (:mod:`pgherd.facts.rollout_slots`); empty
     when this one need not wait.
     ``budgets``: name → selector of all disruption budgets in the namespace; read only if the replicas are to get one.
+    ``network_policies``: all but the cluster's own for Patroni's port; read only by the operator, and for Spilo.
     ``zones``: member → zone of its node, where that is known.
     ``creations``: how the databases with ``spec.databaseOptions`` were created, as the catalogs last showed.
     ``last_catalogs``: the newest reading of the shared catalogs, even if ``catalogs`` were not read in this pass.
@@ -99,7 +101,8 @@ class Observed:
     leaving: Mapping[str, str] = field(default_factory=dict)
     zones: Mapping[str, str] = field(default_factory=dict)
     creations: Mapping[str, Creation] = field(default_factory=dict)
-    budgets: Mapping[str, BudgetSelector] | Unknown = field(default_factory=dict)
+    budgets: Mapping[str, LabelSelector] | Unknown = field(default_factory=dict)
+    network_policies: NamespacePolicies | Unknown | None = None
     staying: bool = False
     image_volumes: bool = False
     rollout_wait_reason: str = ""

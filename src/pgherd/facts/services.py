@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import NamedTuple
+
 import msgspec
 
 from pgherd.facts.view import Part, View
+from pgherd.facts.workloads import LabelSelector
 
 ENDPOINT_SLICE = "EndpointSlice"
 
@@ -33,8 +37,28 @@ class Service(View, frozen=True, kw_only=True):
     spec: ServiceSpec = ServiceSpec()
 
 
+class NetworkPolicySpec(Part, frozen=True, kw_only=True):
+    """The pods that a policy selects, and the directions that it restricts."""
+
+    pod_selector: LabelSelector = LabelSelector()
+    policy_types: tuple[str, ...] = ()
+
+
 class NetworkPolicy(View, frozen=True, kw_only=True):
-    """``networking.k8s.io/v1``: only its metadata matters."""
+    """``networking.k8s.io/v1``."""
+
+    spec: NetworkPolicySpec = NetworkPolicySpec()
+
+    def restricts(self, labels: Mapping[str, str]) -> bool:
+        """True if it limits who may connect to a pod with these labels."""
+        return "Ingress" in (self.spec.policy_types or ("Ingress",)) and self.spec.pod_selector.selects(labels)
+
+
+class NamespacePolicies(NamedTuple):
+    """The policies of a namespace. ``of_plugins`` names the kinds of other policies that may select any of its pods."""
+
+    standard: tuple[NetworkPolicy, ...] = ()
+    of_plugins: tuple[str, ...] = ()
 
 
 class EndpointSlice(View, frozen=True, kw_only=True):

@@ -136,7 +136,7 @@ class Requirement(Part, frozen=True, kw_only=True):
         return found == (self.operator in ("In", "Exists"))
 
 
-class BudgetSelector(Selector, frozen=True, kw_only=True):
+class LabelSelector(Selector, frozen=True, kw_only=True):
     """A complete label selector."""
 
     match_expressions: tuple[Requirement, ...] = ()
@@ -171,7 +171,7 @@ class PodDisruptionBudgetSpec(Part, frozen=True, kw_only=True):
 
     min_available: int | str | None = None
     max_unavailable: int | str | None = None
-    selector: BudgetSelector = BudgetSelector()
+    selector: LabelSelector = LabelSelector()
 
 
 class PodDisruptionBudget(View, frozen=True, kw_only=True):

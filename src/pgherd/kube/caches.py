@@ -26,6 +26,7 @@ from pgherd.kube.resources import (
     CHILDREN,
     FOLLOWED_ON_REQUEST,
     LOGIN_REQUESTS,
+    NETWORK_POLICIES,
     NODES,
     OPTIONAL,
     OPTIONAL_CHILDREN,
@@ -66,8 +67,8 @@ class Scope:
         """One selection per namespace, or one for everything."""
         if resource is LOGIN_REQUESTS:
             return [Selection(fields=f"spec.signerName={SIGNER}")]
-        # Users create operations, which name the cluster in their spec and have no label.
-        is_labelled = resource in _LABELLED and resource is not POSTGRES_OPERATIONS
+        # Users create operations, which name the cluster in their spec and have no label. Any policy can select a pod.
+        is_labelled = resource in _LABELLED and resource not in (POSTGRES_OPERATIONS, NETWORK_POLICIES)
         labels = self.children_label if is_labelled else ""
         namespaces = self.namespaces if self.namespaces and resource.namespaced else ("",)
         return [Selection(namespace, labels) for namespace in namespaces]
@@ -189,7 +190,13 @@ class Caches:
         def notify(change: Change) -> None:
             followed = change.old is None and change.new is None
             concerns_all = followed or change.resource is POSTGRES_TEAMS
-            on_change(replace(change, clusters=tuple(self.clusters())) if concerns_all else change)
+            policy = change.new or change.old if change.resource is NETWORK_POLICIES and not change.initial else None
+            if concerns_all:
+                change = replace(change, clusters=tuple(self.clusters()))
+            elif policy is not None:
+                neighbors = self.store(POSTGRESQLS).keys(policy.metadata.namespace)
+                change = replace(change, clusters=tuple(sorted({*change.clusters, *neighbors})))
+            on_change(change)
 
         self.informers[:] = [
             Informer(kube, self.store(resource), selection, notify, timing)
@@ -202,6 +209,8 @@ class Caches:
                 informer.consequence = (
                     "primaries are not moved off cordoned nodes. To fix: grant list and watch on nodes"
                 )
+            if informer.store.resource is NETWORK_POLICIES:
+                informer.consequence = "Patroni's port of Spilo stays open. To fix: grant the chart's permissions"
             if informer.store.resource is LOGIN_REQUESTS:
                 informer.consequence = (
                     "pgherd login does not work. To fix: grant list and watch on certificatesigningrequests"

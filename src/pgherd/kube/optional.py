@@ -12,6 +12,8 @@ from collections.abc import Sequence
 from typing import Any, NoReturn
 
 from pgherd.errors import Forbidden, NotFound, PgherdError
+from pgherd.kube import views
+from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
 from pgherd.kube.informer import Informer, Refusal
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS, OPTIONAL, POSTGRES_DATABASES, Resource
@@ -75,3 +77,12 @@ def missing_rights(informers: Sequence[Informer[Any]]) -> str:
 
 async def _is_installed(kube: Kube, resource: Resource[Any]) -> bool:
     return await kube.find(CUSTOM_RESOURCE_DEFINITIONS.at("", resource.name)) is not None
+
+
+async def is_served(kube: Kube, resource: Resource[Any]) -> bool:
+    """True if the API server has this custom kind. Every user may ask for that, unlike for its CRD."""
+    try:
+        body = await kube.connection.fetch(Call("GET", f"/apis/{resource.api_version}", f"discover {resource}"))
+    except NotFound:
+        return False
+    return any(listed["name"] == resource.plural for listed in views.mapping.decode(body).get("resources") or ())

@@ -24,6 +24,7 @@ from pgherd.facts import (
     tenants,
     workloads,
 )
+from pgherd.facts.view import View
 
 T = TypeVar("T")
 
@@ -116,6 +117,15 @@ DISRUPTION_BUDGETS = Resource(
     "policy", "v1", "poddisruptionbudgets", "PodDisruptionBudget", workloads.PodDisruptionBudget
 )
 NETWORK_POLICIES = Resource("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", services.NetworkPolicy)
+PLUGIN_POLICIES = (
+    Resource("cilium.io", "v2", "ciliumnetworkpolicies", "CiliumNetworkPolicy", View),
+    Resource(
+        "cilium.io", "v2", "ciliumclusterwidenetworkpolicies", "CiliumClusterwideNetworkPolicy", View, namespaced=False
+    ),
+    Resource("crd.projectcalico.org", "v1", "networkpolicies", "NetworkPolicy", View),
+    Resource("crd.projectcalico.org", "v1", "globalnetworkpolicies", "GlobalNetworkPolicy", View, namespaced=False),
+)
+"""The policies of network plugins. A NetworkPolicy can admit traffic that they would refuse."""
 
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts", "ServiceAccount", shared_objects.ServiceAccount)
 ROLE_BINDINGS = Resource("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding", shared_objects.RoleBinding)
@@ -180,7 +190,7 @@ OPTIONAL_CHILDREN: tuple[Resource[Any], ...] = (EVENT_STREAMS, POSTGRES_OPERATIO
 """Child kinds whose CRD may not be installed."""
 
 FOLLOWED_ON_REQUEST: tuple[Resource[Any], ...] = (NETWORK_POLICIES,)
-"""Child kinds that the operator may access only if the configuration enables them."""
+"""Child kinds that pgherd manages only if the configuration enables them."""
 
 OPTIONAL: tuple[Resource[Any], ...] = (*OPTIONAL_CHILDREN, POSTGRES_TEAMS, POSTGRES_DATABASES)
 """All kinds whose CRD may not be installed."""

@@ -8,7 +8,7 @@ is reported as unread, never as empty.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,7 +18,13 @@ from pgherd.facts.key import Key
 from pgherd.facts.view import View
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Selection
-from pgherd.kube.resources import NETWORK_POLICIES, OPTIONAL_CHILDREN, POSTGRES_OPERATIONS, Resource
+from pgherd.kube.resources import (
+    FOLLOWED_ON_REQUEST,
+    NETWORK_POLICIES,
+    OPTIONAL_CHILDREN,
+    POSTGRES_OPERATIONS,
+    Resource,
+)
 
 AT_ONCE = 8
 """Requests in flight for one cluster. Those of other clusters wait behind them for the rate limit."""
@@ -33,14 +39,25 @@ class Children:
 
 
 def on_request(config: OperatorConfiguration) -> tuple[Resource[Any], ...]:
-    """Kinds that are followed because the configuration asks for them."""
+    """Kinds that are children because the configuration asks for them."""
     return (NETWORK_POLICIES,) if config.kubernetes.enable_network_policies is not None else ()
 
 
-async def read_children(caches: Caches, kube: Kube, cluster: Key, names: Mapping[str, Iterable[str]]) -> Children:
-    """Read all children. ``names`` lists their possible names by kind. Errors other than refusals propagate."""
+async def read_children(
+    caches: Caches,
+    kube: Kube,
+    cluster: Key,
+    names: Mapping[str, Iterable[str]],
+    requested: Container[Resource[Any]] = (),
+) -> Children:
+    """Read all children. Errors other than refusals propagate.
+
+    ``names`` lists their possible names by kind. ``requested`` is the result of :func:`on_request`.
+    """
     children, refusals = Children(), caches.refusals(cluster.namespace)
     for resource in caches.child_resources:
+        if resource in FOLLOWED_ON_REQUEST and resource not in requested:
+            continue
         kind = resource.kind
         refusal = refusals.get(kind)
         if refusal is None:

@@ -47,13 +47,14 @@ from pgherd.kube.resources import CLAIMS, SECRETS
 from pgherd.lanes import computed
 from pgherd.observe.backup_key import secret_without_key
 from pgherd.observe.certificate_trial import tls_files
-from pgherd.observe.children import read_children
+from pgherd.observe.children import on_request, read_children
 from pgherd.observe.followers import followers
 from pgherd.observe.instances import instances
 from pgherd.observe.logins import pending_logins
 from pgherd.observe.manifest import read_manifest
 from pgherd.observe.members import ask_members, member_statuses
 from pgherd.observe.named_objects import NamedObjectsReader
+from pgherd.observe.network_policies import with_network_policies
 from pgherd.observe.patroni_state import read_patroni_state
 from pgherd.observe.poolers import answering_gates
 from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, previous_names
@@ -87,7 +88,7 @@ class Observer:
         named = await self._named(key, resource, manifest, config)
         is_cached = not self.caches.refusals(key.namespace)
         names = {} if is_cached else await computed(self._known_names, key, manifest, config, named)
-        read = await read_children(self.caches, self.surroundings.kube, key, names)
+        read = await read_children(self.caches, self.surroundings.kube, key, names, on_request(config))
         children, unread = read.by_kind, {**read.unread, **self.unread}
         recipients: Mapping[str, Recipient] = {}
         if isinstance(manifest, Postgresql):
@@ -150,6 +151,7 @@ class Observer:
             account_role=self.surroundings.account_role(key.namespace, config),
         )
         observed = await self._with_uncached_claims(observed)
+        observed = await with_network_policies(self.caches, self.surroundings, observed)
         observed = await with_stale_slices(self.surroundings.kube, observed)
         observed = replace(observed, refusals=await read_refusals(self.surroundings.kube, observed, datetime.now(UTC)))
         observed = await self._with_budgets(await self._with_backup_key(observed), config)

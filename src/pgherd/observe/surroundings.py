@@ -11,15 +11,17 @@ import asyncio
 from collections.abc import Iterable, Mapping
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.errors import Forbidden
+from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.account_role import AccountRole
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.workloads import BudgetSelector
+from pgherd.facts.workloads import LabelSelector
 from pgherd.kube.client import Kube, Selection
-from pgherd.kube.resources import DISRUPTION_BUDGETS, SECRETS, SERVICE_ACCOUNTS, resource_of
+from pgherd.kube.optional import is_served
+from pgherd.kube.resources import DISRUPTION_BUDGETS, PLUGIN_POLICIES, SECRETS, SERVICE_ACCOUNTS, resource_of
 
 CACHE_TTL = 1800.0
+POLICY_TTL = 60.0
 DOUBT_TTL = 1.0
 """Seconds for which unhealthy clusters share an answer. They ask again until they are healthy."""
 
@@ -31,9 +33,24 @@ class Surroundings:
         self.kube = kube
         self._seen: dict[tuple[str, str, str], float] = {}
         self._roles: dict[tuple[str, str, str], AccountRole] = {}
-        self._budgets: dict[str, tuple[float, Mapping[str, BudgetSelector] | Unknown]] = {}
+        self._budgets: dict[str, tuple[float, Mapping[str, LabelSelector] | Unknown]] = {}
+        self._policies: dict[str, tuple[float, tuple[str, ...] | Unknown]] = {}
 
-    async def budgets(self, namespace: str, *, fresh: bool) -> Mapping[str, BudgetSelector] | Unknown:
+    async def plugin_policies(self, namespace: str) -> tuple[str, ...] | Unknown:
+        """Return the kinds of network plugins' policies that exist in the namespace, or for all namespaces."""
+        now = asyncio.get_running_loop().time()
+        if namespace not in self._policies or self._policies[namespace][0] + POLICY_TTL <= now:
+            try:
+                served = [kind for kind in PLUGIN_POLICIES if await is_served(self.kube, kind)]
+                used = [kind.name for kind in served if await self.kube.list(kind, Selection(namespace))]
+                self._policies[namespace] = now, tuple(used)
+            except Forbidden as refusal:
+                self._policies[namespace] = now, Unknown(str(refusal))
+            except PgherdError as error:
+                return Unknown(str(error))
+        return self._policies[namespace][1]
+
+    async def budgets(self, namespace: str, *, fresh: bool) -> Mapping[str, LabelSelector] | Unknown:
         """Return the selectors of all disruption budgets by name. The caches have only those with our labels."""
         now = asyncio.get_running_loop().time()
         if fresh or namespace not in self._budgets or self._budgets[namespace][0] + CACHE_TTL <= now:

@@ -19,7 +19,9 @@ from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.names import ServiceRole, pooler_name
+from pgherd.desired.patroni.current_rules import current_rules, own_rules
 from pgherd.desired.patroni.unusable_parameters import unusable_parameters
+from pgherd.desired.patroni.unusable_rules import asks_for_cleartext
 from pgherd.desired.pods.tls import certificates
 from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.replicas import replica_count
@@ -28,6 +30,7 @@ from pgherd.errors import Fault, ManifestError, Misnamed
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.deletion_protection import is_protected
+from pgherd.facts.member_settings import reloads_rules
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.pods import Pod
 from pgherd.facts.secret import Secret
@@ -41,6 +44,7 @@ from pgherd.observe.replication import observe_replication
 from pgherd.observe.source import observe_pair
 from pgherd.patroni.login import api_password
 from pgherd.plan import credentials
+from pgherd.plan.children.network_policy import open_port_warnings
 from pgherd.plan.children.service_account import account_role_warnings
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.context import requested_context
@@ -113,6 +117,7 @@ class PlannedPass:
         complaints += tenant_warnings(self.observed, self.context)
         complaints += creation_warnings(self.observed, self.context)
         complaints += ignored_settings(self.observed, self.context)
+        complaints += open_port_warnings(self.observed, self.context)
         complaints += pooler_warnings(self.observed, self.context)
         return (*advice(self.context), *complaints)
 
@@ -254,11 +259,14 @@ def _source_logins(observed: Observed, context: Context, superuser: Address) -> 
         return ()
     host = observed.source_cluster.address or place.host
     first = replace(superuser, host=host, port=place.port, identity=None, sslmode="prefer", replication="database")
-    first = replace(first, allows_cleartext=not place.is_previous)
+    # A previous source's address may belong to a stranger by now.
+    first = replace(first, allows_cleartext=superuser.allows_cleartext and not place.is_previous)
     role = context.credentials.get(context.config.users.replication_username)
     if role is None or not role.stored:
         return (first,)
-    return first, replace(first, user=role.username, password=role.password, replication="true")
+    # The standby itself gives this password to its source, in any way that the source asks for.
+    second = replace(first, user=role.username, password=role.password, replication="true")
+    return first, replace(second, allows_cleartext=not place.is_previous)
 
 
 def require_usable(manifest: Postgresql, config: OperatorConfiguration, *, created: bool) -> None:
@@ -336,8 +344,19 @@ def superuser_addresses(observed: Observed, context: Context) -> tuple[Address, 
     if credential.next_login is not None:
         logins.append((credential.next_login.username, credential.next_login.password))
     identity = _identity(observed, context, leader.name)
+    # During a change of the rules, the leader may have the old or the new ones.
+    pod = observed.child("Pod", leader.name)
+    started_with = (own_rules(one.configuration) for one in pod.spec.containers) if isinstance(pod, Pod) else ()
+    rules = [context.access_rules, current_rules(observed), *(() if reloads_rules(leader) else started_with)]
     return tuple(
-        Address(host=leader.address, user=user, password=password, identity=identity) for user, password in logins
+        Address(
+            host=leader.address,
+            user=user,
+            password=password,
+            identity=identity,
+            allows_cleartext=any(asks_for_cleartext(lines, user) for lines in rules),
+        )
+        for user, password in logins
     )
 
 

@@ -70,8 +70,8 @@ class Address:
     replication: str = "false"
     """libpq's: ``database`` allows replication commands beside SQL. ``true`` needs no superuser, and has no SQL."""
     application: str = "pgherd"
-    allows_cleartext: bool = True
-    """False for a host that may belong to a stranger by now."""
+    allows_cleartext: bool = False
+    """True only if the access rules ask for it. Otherwise, a server that asks may be an impostor."""
 
     def __str__(self) -> str:
         return f"{self.user}@{self.host}:{self.port}/{self.database}"
@@ -221,6 +221,10 @@ def _server(address: Address, files: ExitStack) -> str:
 def _login_failure(error: psycopg.Error, address: Address) -> PgherdError:
     """Distinguish a refused login from an unreachable server. libpq provides only the message text."""
     text = " ".join(str(error).split())
+    if "requested a cleartext password" in text:
+        fix = f"if the server is right, put the rule for {address.user} into spec.patroni.pg_hba"
+        problem = "the server asks for the password in clear text, but the access rules do not"
+        return DatabaseError(f"database {address}: login refused: {problem}. To fix: {fix}")
     starting = ("is starting up", "is shutting down", "not yet accepting connections", "in recovery mode")
     if "FATAL" in text and not any(phrase in text for phrase in starting):
         refused = INVALID_PASSWORD if "password authentication failed" in text else (error.sqlstate or "")

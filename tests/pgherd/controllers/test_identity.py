@@ -26,3 +26,20 @@ def test_the_leader_of_a_cluster(mounted: list[str], identity: ServerIdentity | 
     addresses = superuser_addresses(observed, cluster.context)
     assert addresses
     assert {address.identity for address in addresses} == {identity}
+
+
+@pytest.mark.parametrize(
+    ("rules", "allowed"),
+    [
+        ([], False),
+        (["hostssl all +zalandos all pam", "hostssl all app all password", "hostssl all all all md5"], False),
+        (["hostssl all postgres all md5", "hostssl all all all ldap ldapserver=a"], False),
+        (["hostssl all postgres 10.0.0.0/8 md5", "hostssl all all all ldap ldapserver=a"], True),
+        (["local all all password", "hostssl all all all md5"], False),
+        (["host all all all password"], True),
+    ],
+)
+def test_cleartext_follows_the_wanted_and_the_running_rules(rules: list[str], allowed: bool) -> None:
+    spec = {"patroni": {"pg_hba": rules}}
+    for cluster in (make_cluster([LEADER], spec=spec), make_cluster([LEADER], was=spec)):
+        assert {one.allows_cleartext for one in superuser_addresses(cluster.observed, cluster.context)} == {allowed}

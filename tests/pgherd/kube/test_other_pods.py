@@ -8,7 +8,7 @@ import pytest
 
 from pgherd.act import objects
 from pgherd.errors import Conflict
-from pgherd.facts.workloads import BudgetSelector
+from pgherd.facts.workloads import LabelSelector
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import resource_of
 from pgherd.observe.surroundings import Surroundings
@@ -85,4 +85,4 @@ async def test_a_budget_without_our_label_is_seen_when_a_drain_begins(kube: Kube
     assert await surroundings.budgets(namespace, fresh=False) == {}
     await kube.apply(resource_of("PodDisruptionBudget"), budget("mine", namespace))
     assert await surroundings.budgets(namespace, fresh=False) == {}
-    assert await surroundings.budgets(namespace, fresh=True) == {"c": BudgetSelector(match_labels={"mine": "c"})}
+    assert await surroundings.budgets(namespace, fresh=True) == {"c": LabelSelector(match_labels={"mine": "c"})}

@@ -172,3 +172,12 @@ async def test_a_value_that_cannot_be_sent_is_no_lost_connection(server: Server)
         async with connect(server.address()) as conn:
             await fetch(conn, "SELECT %s::text", "a\0b")
     assert "a\0b" not in str(caught.value)
+
+
+async def test_a_cleartext_password_is_sent_only_where_the_rules_ask_for_it() -> None:
+    with running_server(16, login="password") as server:
+        with pytest.raises(DatabaseError, match=r"clear text, but the access rules do not\. To fix: .*pg_hba"):
+            async with connect(server.address()):
+                pass
+        async with connect(replace(server.address(), allows_cleartext=True)) as connection:
+            assert await fetch(connection, "SELECT 1") == [(1,)]

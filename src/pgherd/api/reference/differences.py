@@ -123,7 +123,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
     Difference(
         r"configuration\.kubernetes\.(enable_network_policies|network_policy_(clients|operators))",
         "not available: all ports of a pod are open to the network",
-        "available, off by default",
+        "available; by default, only Patroni's port of Spilo is closed",
         "limits access to Patroni's API and the database",
         {},
     ),

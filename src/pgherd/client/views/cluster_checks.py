@@ -12,7 +12,7 @@ from pgherd.api.crd import crds
 from pgherd.api.release import with_release
 from pgherd.api.types import KUBERNETES_VERSIONS
 from pgherd.client.objects import conditions_of
-from pgherd.client.permissions import Right, is_served, may
+from pgherd.client.permissions import Right, may
 from pgherd.client.refusals import USER_ROLES
 from pgherd.client.session import Session, Unread
 from pgherd.client.settings import UnclearSettings, UnknownSettings, of_cluster
@@ -24,6 +24,7 @@ from pgherd.errors import Forbidden, KubernetesError, NotFound, PgherdError
 from pgherd.facts import fingerprint
 from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.view import View
+from pgherd.kube.optional import is_served
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import (
     CHILDREN,

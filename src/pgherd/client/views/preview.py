@@ -18,7 +18,6 @@ from pgherd.api.conditions import Reason
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.client.manifests.apply import send
-from pgherd.client.permissions import is_served
 from pgherd.client.refusals import explained
 from pgherd.client.session import Session
 from pgherd.client.settings import ASSUMED, UnknownSettings, defaults, of_cluster
@@ -48,6 +47,7 @@ from pgherd.history.ledger import Edit
 from pgherd.history.pages import history_of, load
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Selection
+from pgherd.kube.optional import is_served
 from pgherd.kube.resources import (
     CHILDREN,
     CONFIG_MAPS,

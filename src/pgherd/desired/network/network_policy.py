@@ -1,5 +1,7 @@
 """The NetworkPolicy of a cluster: who may reach its database pods and poolers (option ``enable_network_policies``).
 
+Without that option, a Spilo cluster gets one that closes only Patroni's port.
+
 Invariant: traffic that the cluster depends on is always allowed. That covers its own pods on any port, the namespace of
 the operator and console, and database pods of other clusters, for clones and standbys. No policy blocks the node's
 kubelet (Kubernetes documentation, "Network Policies"). Egress is unrestricted, because the API server, archives and DNS
@@ -21,7 +23,7 @@ from pgherd.desired.pods.volumes import pod_volumes
 from pgherd.desired.poolers.container import PLACES
 from pgherd.desired.poolers.settings import sidecar_poolers
 
-POSTGRESQL = 5432
+POSTGRESQL, PATRONI, _LAST_PORT = 5432, 8008, 65535
 _MONITORING = 8080
 """Port of the metrics, and of Spilo's monitoring interface."""
 _METRICS_AFTER_GATE = 2
@@ -38,9 +40,6 @@ def operators(ctx: Context) -> list[Manifest]:
 
 def desired_network_policy(ctx: Context, tenants: Iterable[str] = ()) -> Manifest:
     """Return the policy for database pods and poolers. ``tenants`` are the namespaces that have a database."""
-    own = {"podSelector": {"matchLabels": {ctx.config.kubernetes.cluster_name_label: ctx.name}}}
-    postgresql = [POSTGRESQL, *(PLACES[role].port for role in sidecar_poolers(ctx))]
-    metrics = [_MONITORING, *(PLACES[role].gate + _METRICS_AFTER_GATE for role in sidecar_poolers(ctx))]
     clients = _peers(ctx.config.kubernetes.network_policy_clients)
     labels = dict(ctx.config.kubernetes.cluster_labels)
     others = [{"namespaceSelector": _ANY, "podSelector": {"matchLabels": labels}}] if labels else []
@@ -52,14 +51,59 @@ def desired_network_policy(ctx: Context, tenants: Iterable[str] = ()) -> Manifes
             "podSelector": _pods(ctx),
             "policyTypes": ["Ingress"],
             "ingress": [
-                {"from": [own, *operators(ctx)]},
-                present(
-                    {"from": [*clients, *_peers(tenants), *others] if clients else [], "ports": _ports(postgresql)}
-                ),
-                {"ports": [*_ports(metrics), *_declared(ctx)]},
+                _trusted(ctx),
+                present({"from": [*clients, *_peers(tenants), *others] if clients else [], "ports": _sql_ports(ctx)}),
+                {"ports": _open_ports(ctx)},
             ],
         },
     }
+
+
+def patroni_policy_name(cluster: str) -> str:
+    return f"{cluster}-patroni"
+
+
+def desired_patroni_policy(ctx: Context) -> Manifest:
+    """Return the policy that closes only Patroni's port. It selects only pods of the StatefulSet.
+
+    Known ports are also listed singly, because some network plugins ignore ``endPort``.
+    """
+    known = (*_sql_ports(ctx), *_open_ports(ctx))
+    ports = [
+        *(one for one in known if (one["port"], one["protocol"]) != (PATRONI, "TCP")),
+        {"port": 1, "endPort": PATRONI - 1, "protocol": "TCP"},
+        {"port": PATRONI + 1, "endPort": _LAST_PORT, "protocol": "TCP"},
+        {"protocol": "UDP"},
+    ]
+    name = patroni_policy_name(ctx.name)
+    return {
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "NetworkPolicy",
+        "metadata": child_metadata(ctx, name, labels=full_labels(ctx), annotations=inherited_annotations(ctx)),
+        "spec": {
+            "podSelector": {
+                "matchLabels": base_labels(ctx),
+                "matchExpressions": [{"key": "statefulset.kubernetes.io/pod-name", "operator": "Exists"}],
+            },
+            "policyTypes": ["Ingress"],
+            "ingress": [_trusted(ctx), {"ports": ports}],
+        },
+    }
+
+
+def _trusted(ctx: Context) -> Manifest:
+    """Return the rule that admits the cluster's own pods and the operators to every port."""
+    own = {"podSelector": {"matchLabels": {ctx.config.kubernetes.cluster_name_label: ctx.name}}}
+    return {"from": [own, *operators(ctx)]}
+
+
+def _sql_ports(ctx: Context) -> list[Manifest]:
+    return _ports([POSTGRESQL, *(PLACES[role].port for role in sidecar_poolers(ctx))])
+
+
+def _open_ports(ctx: Context) -> list[Manifest]:
+    metrics = [_MONITORING, *(PLACES[role].gate + _METRICS_AFTER_GATE for role in sidecar_poolers(ctx))]
+    return [*_ports(metrics), *_declared(ctx)]
 
 
 def _pods(ctx: Context) -> Manifest:

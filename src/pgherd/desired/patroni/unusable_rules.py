@@ -22,6 +22,7 @@ _WITH_TLS = ("host", "hostssl", "hostnogssenc")
 _WITHOUT_TLS = ("host", "hostnossl", "hostnogssenc")
 _OWN_METHODS = ("trust", "scram-sha-256", "md5", "password", "peer", "ident")
 _METHODS = (*_OWN_METHODS, "reject", "cert", "gss", "sspi", "ldap", "radius", "pam", "bsd", "oauth")
+_CLEARTEXT = ("password", "ldap", "radius", "pam", "bsd")
 _NAME = re.compile(r'(?:"[^"]*"|[^\s,"])+')
 _SIMPLE_PATTERN = re.compile(r"/[-\w^$|]*(?:\.[*+]?[-\w^$|]*){0,3}")
 """The regular expressions that mean the same in Python as in PostgreSQL, and that cannot take long."""
@@ -89,6 +90,19 @@ def lockouts(ctx: Context, lines: Sequence[str], clients: Mapping[str, Sequence[
         if ends[0] is not None and None not in ends:
             found[login.client] = _lockout(login, ends[0] if ends[0] < len(lines) else None)
     return found
+
+
+def asks_for_cleartext(lines: Sequence[str], role: str) -> bool:
+    """True if a rule for the role may ask for its password itself. Rules in included files do not count."""
+    for rule in filter(None, map(parse, "\n".join(lines).replace("\\\n", "").splitlines())):
+        is_user = _names(rule.users, role)
+        if rule.kind not in _WITH_TLS or is_user is False:
+            continue
+        if rule.method in _CLEARTEXT and (is_user or rule.method != "pam"):  # a group with tokens consists of people
+            return True
+        if is_user and rule.databases == rule.address == "all":
+            return False
+    return False
 
 
 def _lockout(login: Login, position: int | None) -> Fault:

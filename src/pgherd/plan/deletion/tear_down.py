@@ -227,8 +227,10 @@ def is_ours(kind: str, name: str, patroni: str, config: OperatorConfiguration) -
             pattern = rf"{_secret_pattern(patroni, config)}|{mine}-(pooler(-repl)?-u|certificate|authority)"
         case "Service" | "Endpoints" | "ConfigMap":
             pattern = rf"{mine}(-repl|-config|-leader|-sync|-failover|-pooler|-pooler-repl)?"
-        case "StatefulSet" | "NetworkPolicy":
+        case "StatefulSet":
             pattern = mine
+        case "NetworkPolicy":
+            pattern = rf"{mine}(-patroni)?"
         case "Deployment":
             pattern = rf"{mine}-pooler(-repl)?"
         case "CronJob":

@@ -19,7 +19,6 @@ from pgherd.cli.set_fields import ChangeOptions, change_one
 from pgherd.client.manifests.files import postgresqls
 from pgherd.client.objects import controller_id
 from pgherd.client.operator_start import start_of_operator
-from pgherd.client.permissions import is_served
 from pgherd.client.session import Session
 from pgherd.client.settings import of_cluster, readable
 from pgherd.client.views.members import CONTAINER, read_members
@@ -27,6 +26,7 @@ from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.kube.client import LogOptions
 from pgherd.kube.execute import Command, attended, execute
+from pgherd.kube.optional import is_served
 from pgherd.kube.resources import PODS, POSTGRESQLS
 
 DEFINITION = "postgresqls.acid.zalan.do"

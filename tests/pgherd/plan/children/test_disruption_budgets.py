@@ -16,7 +16,7 @@ from pgherd.desired.labels import base_labels
 from pgherd.desired.logical_backup import desired_backup_job
 from pgherd.desired.manifest import revealed
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.workloads import BudgetSelector, PodDisruptionBudget, Requirement
+from pgherd.facts.workloads import LabelSelector, PodDisruptionBudget, Requirement
 from pgherd.plan.children.disruption_budgets import KIND, PATIENCE, plan_disruption
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import Apply
@@ -39,7 +39,7 @@ def steps(cluster: Cluster) -> list[str]:
 def test_it_gives_way_to_a_budget_of_the_user() -> None:
     cluster = make_cluster(THREE)
     for role, expected in (("master", [f"delete {OWN}"]), ("replica", [])):
-        selector = BudgetSelector(match_expressions=(Requirement(key="spilo-role", operator="NotIn", values=(role,)),))
+        selector = LabelSelector(match_expressions=(Requirement(key="spilo-role", operator="NotIn", values=(role,)),))
         assert steps(seeing(cluster, budgets={"mine": selector})) == expected
     assert f"create {OWN}" in steps(seeing(cluster, children={}))
     assert f"create {OWN}" not in steps(seeing(cluster, children={}, budgets=Unknown("forbidden")))

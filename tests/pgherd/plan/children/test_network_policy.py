@@ -4,8 +4,16 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
+import pytest
+
+from pgherd.desired.network.network_policy import desired_patroni_policy
+from pgherd.facts.services import NamespacePolicies, NetworkPolicy
+from pgherd.facts.unknown import Unknown
 from pgherd.plan.apply import MISSING
-from tests.pgherd.plan.worlds import LEADER, lines, plan
+from pgherd.plan.children.network_policy import open_port_warnings, plan_network_policy
+from pgjobs.member_settings import KNOWS_TAG
+from tests.pgherd.plan.worlds import LEADER, One, applied, lines, make_cluster, plan, seeing
 
 ON = {"enable_network_policies": True, "network_policy_operators": ["10.0.0.7/32"]}
 
@@ -34,3 +42,51 @@ def test_the_operator_never_locks_itself_out() -> None:
         "restrict network access to the cluster is held back: "
         "the operator runs outside a pod and would be locked out; add its addresses to network_policy_operators"
     ]
+
+
+OPERATORS = {"network_policy_operators": ["10.0.0.7/32"]}
+OURS = LEADER.but(images={"postgres": "pgherd/postgres:1"}, tags={KNOWS_TAG: True})
+CREATE, DELETE = "create NetworkPolicy/acid-demo-patroni", "delete NetworkPolicy/acid-demo-patroni"
+
+
+def other(selector: dict[str, Any], direction: str = "Ingress") -> NamespacePolicies:
+    body = {"metadata": {"name": "theirs"}, "spec": {"podSelector": selector, "policyTypes": [direction]}}
+    return NamespacePolicies((msgspec.json.decode(msgspec.json.encode(body), type=NetworkPolicy),))
+
+
+@pytest.mark.parametrize(
+    ("member", "options", "policies", "expected", "warns"),
+    [
+        (LEADER, OPERATORS, NamespacePolicies(), ([CREATE], []), False),
+        (LEADER.but(images={"postgres": "company/ha:1"}), OPERATORS, NamespacePolicies(), ([CREATE], []), False),
+        (LEADER, OPERATORS, other({"matchLabels": {"app": "shop"}}), ([CREATE], []), False),
+        (LEADER, OPERATORS, other({}, "Egress"), ([CREATE], []), False),
+        (LEADER, OPERATORS, other({}), ([], [DELETE]), False),
+        (LEADER, OPERATORS, other({"matchLabels": {"spilo-role": "replica"}}), ([], [DELETE]), False),
+        (LEADER, OPERATORS, NamespacePolicies(of_plugins=("ciliumnetworkpolicies",)), ([], [DELETE]), True),
+        (LEADER, OPERATORS, Unknown("forbidden"), ([], []), True),
+        (LEADER, {}, NamespacePolicies(), ([], [DELETE]), True),
+        (LEADER, OPERATORS | {"enable_network_policies": False}, NamespacePolicies(), ([], [DELETE]), False),
+        (OURS, OPERATORS, NamespacePolicies(), ([], [DELETE]), False),
+        (OURS.but(role="", pod="starting"), OPERATORS, NamespacePolicies(), ([], []), False),
+    ],
+)
+def test_patronis_port_of_spilo(
+    member: One, options: dict[str, Any], policies: Any, expected: tuple[list[str], list[str]], warns: bool
+) -> None:
+    """``expected`` has the steps without the policy and with it."""
+    without = seeing(make_cluster([member], options=options), network_policies=policies)
+    present = {"acid-demo-patroni": applied(desired_patroni_policy(without.context))}
+    with_it = seeing(without, children={**without.observed.children, "NetworkPolicy": present})
+    assert tuple([step.describe() for step in plan_network_policy(one)] for one in (without, with_it)) == expected
+    assert bool(list(open_port_warnings(without.observed, without.context))) is warns
+
+
+def test_only_patronis_port_is_closed() -> None:
+    sidecar = {"name": "exporter", "image": "exporter", "ports": [{"containerPort": 9187}, {"containerPort": 8008}]}
+    context = make_cluster([LEADER], options=OPERATORS, spec={"sidecars": [sidecar]}).context
+    _, anyone = desired_patroni_policy(context)["spec"]["ingress"]
+    ranges = [range(one["port"], one.get("endPort", one["port"]) + 1) for one in anyone["ports"] if "port" in one]
+    assert "from" not in anyone
+    assert set(range(1, 65536)).difference(*ranges) == {8008}
+    assert {5432, 8080, 9187} <= {one.start for one in ranges}, "some plugins ignore the end of a range"

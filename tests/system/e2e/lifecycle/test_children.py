@@ -11,7 +11,7 @@ from pgherd.api.crd import crds
 from pgjobs.keys import APPLIED
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import LocalkubePlatform
-from tests.support.platform.platforms import Platform, eventually
+from tests.support.platform.platforms import Platform, eventually, platform
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-objects")]
 
@@ -81,6 +81,20 @@ def test_environment_and_network_policy_from_the_configuration(paper: Platform, 
         delete(cluster)
         assert policies(cluster) == set()
         paper.configure(kubernetes={"pod_environment_configmap": "", "enable_network_policies": False})
+
+
+def test_patronis_port_of_spilo_is_closed_while_no_other_policy_applies() -> None:
+    with platform({"kubernetes": {"network_policy_operators": ["127.0.0.0/8"]}}) as place:
+        place.operator.start()
+        cluster, path = Cluster(place.api, "acid-spilo"), f"{place.api.root('networking.k8s.io/v1')}/networkpolicies"
+        cluster.create(numberOfInstances=1, dockerImage="registry.invalid/spilo-18:absent")
+        eventually(lambda: policies(cluster) == {"acid-spilo-patroni"}, "the port is closed")
+        theirs = {"metadata": {"name": "deny"}, "spec": {"podSelector": {}, "policyTypes": ["Ingress"]}}
+        place.api.call("POST", path, {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", **theirs})
+        eventually(lambda: not policies(cluster), "it would widen the other policy")
+        place.api.call("DELETE", f"{path}/deny")
+        eventually(lambda: policies(cluster), "the port is closed again")
+        delete(cluster)
 
 
 def policies(cluster: Cluster) -> set[str]:
