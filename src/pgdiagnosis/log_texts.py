@@ -39,7 +39,7 @@ _ONLY_NAMES = re.compile(
 _SYNTAX_ERROR, _INVALID_PARAMETER = "42601", "22023"
 _SETTING = re.compile(r'[^"]*(?:parameter|option) "')
 _OWN_BLOCK = "PL/pgSQL function inline_code_block "
-_CLIENT_ERROR = re.compile(r"(?:psql|pg_restore):.*?\b(?:ERROR|FATAL):  ")
+_CLIENT_ERROR = re.compile(r"(?:psql|pg_restore|vacuumdb):.*?\b(?:ERROR|FATAL):  ")
 _RAISED = re.compile(r"[^\n]*\b(?:RAISE|ASSERT)\b")
 _BEFORE_SQL = re.compile(
     r"(?:duration: [\d.]+ ms  )?(?:statement|(?:execute|parse|bind) [^:\n]{1,200}): "
@@ -115,11 +115,11 @@ def error_message(message: str, state: str, context: str) -> str:
 
 
 def client_errors(lines: Iterable[str]) -> Iterator[str]:
-    """Yield the errors in the output of psql or pg_restore. The other lines quote rows and statements."""
+    """Yield the errors in the output of psql, pg_restore or vacuumdb. The other lines quote rows and statements."""
     for line in lines:
         if found := _CLIENT_ERROR.match(line):
             yield found[0] + _known(MESSAGES, line[found.end() :])
-        elif line.startswith(("psql: error: ", "pg_restore: ")) and ":  " not in line:
+        elif line.startswith(("psql: error: ", "pg_restore: ", "vacuumdb: ")) and ":  " not in line:
             yield scrub(line)
 
 
@@ -196,7 +196,7 @@ def _known(phrases: re.Pattern[str], text: str) -> str:
 
 def _statement(text: str, *, is_valid: bool = True) -> str:
     """Replace the constants. An invalid statement ends at its first string: a stray quote turns values into words."""
-    parts = []
+    parts: list[str] = []
     for kind, token in classified(text[:LONGEST_FIELD]):
         if kind is Kind.STRING and not is_valid:
             return "".join([*parts, WITHHELD])

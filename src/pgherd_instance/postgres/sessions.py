@@ -76,6 +76,6 @@ def message(error: psycopg.Error) -> str:
     return log_texts.error_message(error.diag.message_primary, error.sqlstate or "", error.diag.context or "")
 
 
-def described(error: Exception) -> str:
+def described(error: BaseException) -> str:
     """Return the text of any error. That of a psycopg.Error would have its details, which quote rows."""
     return message(error) if isinstance(error, psycopg.Error) else str(error).strip()

@@ -13,6 +13,7 @@ import pytest
 from pgherd.desired.children import desired_children
 from pgherd.desired.manifest import revealed
 from pgherd.desired.network.endpoints import desired_adopted
+from pgherd.desired.network.network_policy import desired_patroni_policy
 from pgherd.desired.pods.service_account import desired_shared
 from pgherd.facts import fingerprint
 from tests.pgherd.desired.contexts import context
@@ -78,7 +79,7 @@ def test_applying_twice_changes_nothing(kubernetes_server: KubeServer, example: 
     ctx = EXAMPLES[example]()
     for manifest in desired_adopted(ctx):
         create_as_patroni(kubernetes_server, manifest, namespace)
-    for manifest in (*desired_shared(ctx), *desired_children(ctx), *desired_adopted(ctx)):
+    for manifest in (*desired_shared(ctx), *desired_children(ctx), *desired_adopted(ctx), desired_patroni_policy(ctx)):
         first = apply(kubernetes_server, manifest, namespace)
         assert first.code in (200, 201), (identity(manifest), first.body)
         second = apply(kubernetes_server, manifest, namespace)

@@ -18,6 +18,7 @@ from pathlib import Path
 from psycopg.conninfo import make_conninfo
 
 from pgarchive.progress import listening
+from pgdiagnosis import log_texts
 from pgherd_instance.jobs.copy import basebackup
 from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
@@ -198,7 +199,7 @@ def _analyze(layout: InstanceLayout, target: str, socket: str) -> None:
     command = [layout.program(target, "vacuumdb"), "--all", "--analyze-only", "--quiet"]
     analyzed = run(layout, [*command, "--maintenance-db", private_conninfo(layout, socket)])
     if analyzed.returncode:
-        logger.warning("vacuumdb --analyze-only: %s", analyzed.stderr.strip()[-300:])
+        logger.warning("vacuumdb --analyze-only: %s", " ".join(log_texts.client_errors(analyzed.stderr.splitlines())))
         layout.unanalyzed.touch()
 
 
