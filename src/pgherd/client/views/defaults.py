@@ -18,6 +18,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.defaults import with_defaults
 from pgherd.desired.inheritance import with_inheritance
 from pgherd.desired.patroni.spilo_configuration import failsafe_mode
+from pgherd.desired.poolers.settings import pool_mode, refuses_startup_options
 from pgherd.desired.server_certificate import makes_certificate
 from pgherd.desired.store_situation import store_choice
 from pgherd.errors import Forbidden, ManifestError
@@ -35,6 +36,8 @@ _FIELDS: Mapping[str, Callable[[Context], object]] = {
     "spec.patroni.failsafe_mode": failsafe_mode,
     "spec.synchronousTimeoutSeconds": lambda ctx: ctx.postgresql.spec.synchronous_timeout_seconds,
     "spec.enableServerCertificate": lambda ctx: makes_certificate(ctx.postgresql, ctx.config),
+    "spec.connectionPooler.mode": pool_mode,
+    "spec.connectionPooler.startupOptions": lambda ctx: "refuse" if refuses_startup_options(ctx) else "warn",
 }
 """The fields with an earlier default, and their effective values."""
 
