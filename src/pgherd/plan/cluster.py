@@ -13,6 +13,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.roles import DesiredRoles, desired_roles
 from pgherd.desired.databases.secrets import RoleSecret, role_secrets
 from pgherd.desired.pods.statefulset import desired_statefulset
+from pgherd.desired.replicas import replica_count
 from pgherd.facts.observed import Observed
 from pgherd.facts.view import View
 from pgherd.plan.comparison.amounts import with_resized_from
@@ -36,6 +37,11 @@ class Cluster:
     config: OperatorConfiguration
     context: Context
     now: datetime
+
+    @property
+    def stops(self) -> bool:
+        """True if the cluster is to have no members, because it hibernates or is scaled to zero."""
+        return not replica_count(self.context)
 
     @cached_property
     def statefulset(self) -> Manifest:

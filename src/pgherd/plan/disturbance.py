@@ -91,7 +91,7 @@ class Pass(Cluster):
     @cached_property
     def scaling(self) -> Scale:
         current = live_replicas(self)
-        if current and self.postgresql.spec.hibernated and (wait := self._wait_for_operation()):
+        if current and self.stops and (wait := self._wait_for_operation()):
             return Scale(current, wait)
         if is_shrinking(self):
             if _has(self.node_drain, Switchover):

@@ -88,7 +88,9 @@ def why_not_remove(observed: Observed, statefulset: Manifest, replicas: int) -> 
     A cluster that only stops keeps its volumes for its next start.
     """
     live, manifest = observed.statefulset, observed.manifest
-    stops = not replicas or (isinstance(manifest, Postgresql) and manifest.spec.hibernated)
+    stops = not replicas or (
+        isinstance(manifest, Postgresql) and (manifest.spec.hibernated or not manifest.spec.number_of_instances)
+    )
     if live is None or replicas >= live.spec.replicas or (stops and not _deletes_claims(statefulset)):
         return ""
     members = {f"{observed.key.name}-{ordinal}" for ordinal in range(replicas, live.spec.replicas)}

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from pgherd.desired.replicas import replica_count
 from pgherd.facts.admission import awaits_data
 from pgherd.facts.election import election, is_unproven
 from pgherd.facts.instances import Instance
@@ -59,10 +58,10 @@ def plan_election(cluster: Cluster) -> Iterator[Step]:
 def members_to_compare(cluster: Cluster) -> int:
     """Return how many members must run for the comparison; 0 if it needs none, or if the cluster is to stop anyway."""
     observed, found = cluster.observed, election(cluster.observed)
-    is_shrinking_to_stop = cluster.postgresql.spec.hibernated and len(observed.instances) > 1
+    is_shrinking_to_stop = cluster.stops and len(observed.instances) > 1
     if found is None or found.comparison is None or not found.is_stuck:
         return 0
-    return found.size if replica_count(cluster.context) or is_shrinking_to_stop else 0
+    return found.size if not cluster.stops or is_shrinking_to_stop else 0
 
 
 def needs_parallel_start(observed: Observed) -> bool:

@@ -8,8 +8,8 @@ the highest ordinal. A leader that would be removed switches over first. No memb
 unknown (spec lifecycle W-13), unless the cluster has never had data. If the members' data must be compared
 (:mod:`pgherd.plan.leadership.election`), removed members that still have a volume return for that.
 
-A missing StatefulSet is created large enough to adopt all existing pods. Scaling to zero is an explicit request and is
-immediate. Hibernation first scales down to member 0, which then has every row
+A missing StatefulSet is created large enough to adopt all existing pods. A cluster that hibernates or is scaled to
+zero first scales down to member 0, which then has every row
 (:mod:`pgherd.plan.volumes.last_leader`), and waits for standby clusters (:mod:`pgherd.plan.volumes.consumers`).
 """
 
@@ -31,6 +31,7 @@ from pgherd.plan.leadership.only_standby import must_not_commit_alone
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.volumes.consumers import await_consumers
+from pgherd.plan.volumes.last_copy import volumes_at_risk
 from pgherd.plan.volumes.start_order import members_with_data_first, starts_alone
 
 RECHECK = 10.0
@@ -60,9 +61,9 @@ def live_replicas(cluster: Cluster) -> int:
 def is_shrinking(cluster: Cluster) -> bool:
     """True if the next scaling step removes one member and keeps others."""
     current = live_replicas(cluster)
-    if cluster.postgresql.spec.hibernated:
+    if cluster.stops:
         return current > 1
-    return 0 < replica_count(cluster.context) < current and not starts_alone(cluster)
+    return replica_count(cluster.context) < current and not starts_alone(cluster)
 
 
 def plan_scale(cluster: Cluster) -> Scale:
@@ -70,22 +71,22 @@ def plan_scale(cluster: Cluster) -> Scale:
     current, desired = live_replicas(cluster), replica_count(cluster.context)
     if (compared := members_to_compare(cluster)) > current and not cluster.context.is_moving:
         return Scale(compared, (Wait(reason="each member with a volume starts, to compare its data", seconds=RECHECK),))
-    if cluster.postgresql.spec.hibernated and current:
-        return _hibernate(cluster, current)
+    if cluster.stops and current:
+        return _stop(cluster, current)
     if desired > 1 and cluster.context.is_moving:
         reason = "member 0 moves to the new store first"
         return Scale(max(1, current), (Wait(reason=reason, seconds=RECHECK),))
     if desired and starts_alone(cluster):
         reason = "member 0 was the last leader, so it starts first"
         return Scale(max(1, current), (Wait(reason=reason, seconds=RECHECK),))
-    if desired >= current or desired == 0:
+    if desired >= current:
         replicas = members_with_data_first(cluster, current, desired)
         waits = (Wait(reason="members with existing data start first", seconds=RECHECK),)
-        return Scale(replicas, waits if replicas < desired else (), disturbs=desired < current)
+        return Scale(replicas, waits if replicas < desired else ())
     return _shrink(cluster, current, desired)
 
 
-def _hibernate(cluster: Cluster, current: int) -> Scale:
+def _stop(cluster: Cluster, current: int) -> Scale:
     """Scale down to member 0, which then has every row, and then to zero."""
     if current > 1:
         return _shrink(cluster, current, 1)
@@ -120,7 +121,7 @@ def _before_shrinking(cluster: Cluster, current: int, desired: int) -> Iterator[
         yield Wait(reason="the leader is not healthy", seconds=RECHECK)
     elif not leader.is_confirmed_leader:
         yield Blocked(subject, f"the leader {leader.name} does not answer{_cure_when_awake(cluster)}", seconds=RECHECK)
-    elif current == 2 and not cluster.postgresql.spec.hibernated and (why := _needs_standby(observed)):
+    elif current == 2 and not cluster.stops and (why := _needs_standby(observed)):
         yield Blocked(subject, why, seconds=RECHECK)
     elif leader.ordinal >= (staying := _staying(observed, current, desired)):
         yield from _hand_over(cluster, staying)
@@ -173,6 +174,7 @@ def _hand_over(cluster: Cluster, desired: int) -> Iterator[Step | Blocked]:
     going = {
         instance.name: "is about to go away" for instance in cluster.observed.instances if instance.ordinal >= desired
     }
+    going = {**volumes_at_risk(cluster.observed), **going}
     step = hand_over(cluster.observed, patroni, f"{leader.name} is the leader and is about to be removed", going)
     subject = f"switch over from {leader.name} to a member that stays"
     yield step if isinstance(step, Switchover) else Blocked(subject, f"{step}{_cure_of_successor(cluster, desired)}")
@@ -180,9 +182,10 @@ def _hand_over(cluster: Cluster, desired: int) -> Iterator[Step | Blocked]:
 
 
 def _cure_when_awake(cluster: Cluster) -> str:
-    """Return the cure for a hibernation that is held back. The status diagnoses only a cluster that is awake."""
-    name, is_hibernating = cluster.observed.key.name, cluster.postgresql.spec.hibernated
-    return f". If that lasts: pgherd wake {name}, then pgherd status {name}" if is_hibernating else ""
+    """Return the cure for a stop that is held back. The status diagnoses only a cluster that is awake."""
+    name = cluster.observed.key.name
+    start = f"wake {name}" if cluster.postgresql.spec.hibernated else f"scale {name} {live_replicas(cluster)}"
+    return f". If that lasts: pgherd {start}, then pgherd status {name}" if cluster.stops else ""
 
 
 def _cure_of_successor(cluster: Cluster, staying: int) -> str:

@@ -30,10 +30,10 @@ RECHECK = 1.0
 
 
 def plan_consumers(cluster: Cluster) -> Iterator[PatchObject]:
-    """Record the consumers while a hibernation is under way, and remove the record after it."""
+    """Record the consumers while the cluster stops, and remove the record when it starts again."""
     observed, statefulset = cluster.observed, cluster.observed.statefulset
-    if not cluster.postgresql.spec.hibernated:
-        yield from _write(observed, Consumers(), "the cluster is not hibernated")
+    if not cluster.stops:
+        yield from _write(observed, Consumers(), "the cluster is not stopped")
     elif statefulset is not None and statefulset.spec.replicas:
         yield from record_consumers(observed)
 

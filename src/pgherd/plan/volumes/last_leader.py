@@ -6,8 +6,8 @@ cluster first switches over to that member. :mod:`pgherd.plan.volumes.start_orde
 Invariant: the mark is written before the leader stops. A crash leaves either a running member or the mark, which also
 survives the StatefulSet.
 
-* Hibernation scales down from the top, and marks member 0 when only that member is left, unless its data was
-  replaced.
+* A cluster that hibernates or is scaled to zero shrinks from the top. Member 0 is marked when only that member is left,
+  unless its data was replaced.
 * A deletion that keeps the volumes marks the leader. It switches over to member 0 if that member has every acknowledged
   row, and then marks it with a higher number.
 * A cluster that stops in another way gets no mark.
@@ -43,7 +43,7 @@ def plan_hibernation_mark(cluster: Cluster, replicas: int) -> Iterator[PatchObje
     ``replicas`` is what the StatefulSet is about to have.
     """
     observed, volumes, statefulset = cluster.observed, cluster.observed.volumes, cluster.observed.statefulset
-    if not cluster.postgresql.spec.hibernated:
+    if not cluster.stops:
         if volumes.first_to_start().is_newest and not starts_alone(cluster):
             # Member 0 comes last, because its mark overrules the others, and makes the next pass continue.
             for ordinal in sorted(volumes.marks, reverse=True):

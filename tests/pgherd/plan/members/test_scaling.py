@@ -210,9 +210,16 @@ def test_the_last_copy_outlives_its_members(to: int, options: dict[str, Any], cl
     assert spec["persistentVolumeClaimRetentionPolicy"]["whenScaled"] == claims
 
 
-@pytest.mark.parametrize("patroni", ["", "no answer"])
-def test_zero_members_is_explicit_enough(patroni: str) -> None:
-    assert scaling(LEADER, REPLICA, to=0, patroni=patroni) == (0, [FIRST])
+@pytest.mark.parametrize(("members", "replicas"), [([LEADER, REPLICA], 1), ([REPLICA, LEADER], None), ([LEADER], 0)])
+def test_scaling_to_zero_stops_as_a_hibernation_does(members: list[One], replicas: int | None) -> None:
+    assert scaling(*members, to=0) == scaling(*members, to=len(members), spec={"hibernated": True})
+    assert scaling(*members, to=0)[0] == replicas
+
+
+def test_scaling_to_zero_waits_for_a_leader() -> None:
+    replicas, told = scaling(CRASHING, REPLICA, to=0)
+    assert replicas is None
+    assert any(line.endswith("If that lasts: pgherd scale acid-demo 2, then pgherd status acid-demo") for line in told)
 
 
 def test_a_missing_statefulset_adopts_all_pods_first() -> None:

@@ -87,7 +87,7 @@ def test_a_crashing_member_with_a_safe_volume_is_repaired_first() -> None:
 def test_members_and_budgets_stay(members: list[One], marked: set[int], spec: dict[str, Any]) -> None:
     made = plan_cluster(cluster(members, marked, spec=spec, was={}))
     assert not effects(made, "pods", "disruption budgets")
-    assert MARKED in lines(made, "pods")[0]
+    assert any(MARKED in line for line in lines(made, "pods"))
 
 
 def test_a_blocked_scale_down_lets_other_changes_through() -> None:
