@@ -50,6 +50,7 @@ COMMANDS = {
     "check-extensions": "pgherd_instance.supervisor.image_check:main",
     "postgres-log": "pgherd_instance.postgres.postgres_log:main",
     "read-archive": "pgherd_instance.jobs.backup.read_archive:main",
+    "read-diverged": "pgherd_instance.jobs.read_diverged:main",
     "logical-backup": "pgherd_instance.jobs.dumps.logical_backup:main",
     "ship-logs": "pgherd_instance.jobs.log_shipping.main:main",
     "sampler": "pgherd_instance.sampler.main:main",

@@ -47,6 +47,8 @@ class DeletionArguments(CutoverArguments, frozen=True, kw_only=True):
     """The system identifiers of the data to delete. Operators up to 0.3.0 name none, which means all."""
     only_carried: bool = False
     """Refuse data whose own record does not say that an upgrade has carried its rows."""
+    diverged: bool = False
+    """True if ``identifiers`` are the names of diverged copies (:mod:`pgjobs.diverged`)."""
 
 
 class NameDataArguments(Struct, frozen=True, kw_only=True):

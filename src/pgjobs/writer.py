@@ -74,6 +74,18 @@ def position_of(identifier: str, timeline: int, lsn: str, history: str) -> Posit
     return Position(int(identifier), timeline, _parse_lsn(lsn), ancestors)
 
 
+def fork_of(one: Position, other: Position) -> End:
+    """Return the last point that the histories of two servers with the same system identifier have in common."""
+    fork, began = End(one.identifier, 0, 0, 0), 0
+    for own, theirs in zip(*((*each.ancestors, (each.timeline, each.lsn)) for each in (one, other)), strict=False):
+        if own[0] != theirs[0]:
+            break
+        fork, began = End(one.identifier, own[0], began, min(own[1], theirs[1])), own[1]
+        if own != theirs:
+            break
+    return fork
+
+
 def format_lsn(lsn: int) -> str:
     return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
 

@@ -32,7 +32,8 @@ def test_lost_commits_fail_only_a_synchronous_schedule(tmp_path: Path) -> None:
     results = Results(tmp_path / "results.jsonl")
     for seed, mode, lost, gap in ((1, "quorum", 0, 9.2), (2, "quorum", 1, 4.0), (3, "asynchronous", 5, 7.0)):
         schedule = Schedule(seed, mode, False, False, (Fault(KILL, PRIMARY, 1, 3),))
-        results.add(faults.run_of(Result(schedule, 100, lost, gap, recovery=seed), ttl=20))
+        copies = {"41ab564b"} if mode == "asynchronous" else set()
+        results.add(faults.run_of(Result(schedule, 100, lost, gap, recovery=seed, copies=copies), ttl=20))
     assert results.totals().splitlines() == [
         "faults, asynchronous, ttl 20: 1 seeds, 1 steps, 100 acknowledged, 5 lost, longest gap 7 s, "
         "longest recovery 3 s, failed seeds: none",

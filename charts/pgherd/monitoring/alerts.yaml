@@ -319,7 +319,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: >-
-        {{ $labels.namespace }}/{{ $labels.postgresql }} accepts writes, but may lack commits that are in its archive
+        {{ $labels.namespace }}/{{ $labels.postgresql }} may lack commits that its archive or a member keeps
       description: "Run: pgherd status -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresCommitsLeftBehind.md
 

@@ -73,7 +73,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
             consequence, lag = _loss(members, to)
             # --yes accepts any loss. A script must not fail because a member has just reported its position.
             arguments["maxLag"] = "" if lag is None or request.yes else str(lag)
-        if request.action == "Confirm":
+        if request.action == "Confirm" and "diverged" not in arguments:
             arguments["identifier"] = _kept_identifiers(members)
         manifest = await requests.operation_manifest(session, name, request.action, arguments)
         if request.dry_run:

@@ -134,5 +134,7 @@ class Reason(StrEnum):
     TURNED_OFF = "TurnedOff"
     FROM_ARCHIVE = "FromArchive"
     ARCHIVE_NOT_REPLAYED = "ArchiveNotReplayed"
+    COMMITS_SET_ASIDE = "CommitsSetAside"
+    REWIND_WAITS = "RewindWaits"
     JOBS_RUN = "JobsRun"
     UNKNOWN = "Unknown"

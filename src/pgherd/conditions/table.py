@@ -224,6 +224,8 @@ CONDITIONS: Mapping[str, Description] = {
             Reason.ARCHIVE_NOT_REPLAYED: Meaning(
                 ACTION, "a member was promoted although the archive may have later commits"
             ),
+            Reason.COMMITS_SET_ASIDE: Meaning(ACTION, "a member keeps a copy of commits that a failover left behind"),
+            Reason.REWIND_WAITS: Meaning(ACTION, "a member lacks the space for that copy, and stays down"),
         },
     ),
     ConditionType.ARCHIVING: Description(

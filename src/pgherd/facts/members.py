@@ -14,7 +14,8 @@ from enum import StrEnum
 from typing import Any
 
 from pgherd.facts.unknown import Unknown
-from pgjobs import right_to_lead
+from pgjobs import diverged, right_to_lead
+from pgjobs.diverged import Diverged
 
 Configuration = Mapping[str, Any]
 """Patroni's dynamic configuration, as ``GET /config`` returns it. Never modified in place."""
@@ -109,6 +110,12 @@ class Member:
         Only pgherd's image reports this. Such a member may hold rows that no other member has, and lack theirs.
         """
         return str(self.tags.get("waits_for_copy") or "")
+
+    @property
+    def diverged(self) -> tuple[Diverged, ...]:
+        """The copies of commits that the member has set aside before a rewind. Only pgherd's image reports them."""
+        tag = self.tags.get(diverged.TAG)
+        return tuple(filter(None, map(diverged.parse, tag))) if isinstance(tag, list | tuple) else ()
 
     @property
     def start_failure(self) -> str:

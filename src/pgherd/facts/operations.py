@@ -68,6 +68,11 @@ class PostgresOperation(View, frozen=True, kw_only=True):
         return self.kind.queueing is Queueing.BESIDE
 
     @property
+    def diverged(self) -> str:
+        """The copy of diverged commits that a ``Confirm`` deletes instead of the data for a rollback; or empty."""
+        return self.spec.arguments.get("diverged", "") if self.spec.action == "Confirm" else ""
+
+    @property
     def is_of_pgherd(self) -> bool:
         """True if the operator or a command has created it, and no tool has applied a copy of it since."""
         annotations, spec = self.metadata.annotations, self.spec

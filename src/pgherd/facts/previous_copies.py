@@ -29,7 +29,7 @@ class Rows(StrEnum):
 
 
 class CopyRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Data that an upgrade, restore or rollback sets aside. An empty ``identifier`` or ``version`` is unknown."""
+    """Data that a switch or a rewind sets aside. An empty ``identifier`` or ``version`` is unknown."""
 
     identifier: str = ""
     version: str = ""
@@ -42,6 +42,10 @@ class CopyRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The time of the switch, once that has been observed."""
     expires: Time | None = None
     """Set only if its upgrade has succeeded, or if it is given up."""
+    diverged: str = ""
+    """The commits that a rewind would have overwritten, in words. ``identifier`` is then the name of their copy."""
+    lacks: int = 0
+    """The MiB that the volume lacks for that copy. The rewind waits meanwhile."""
 
 
 def stored_copies(claim: PersistentVolumeClaim | None) -> tuple[CopyRecord, ...]:

@@ -164,6 +164,7 @@ KINDS: Mapping[str, OperationKind] = {
         "The previous data is deleted.",
         {
             "identifier": "delete only the data with these system identifiers, separated by commas",
+            "diverged": "delete only this copy of diverged commits, which the condition Recovered names",
             "expired": "set by the operator when the rollback period is over",
         },
         preconditions=("identifier",),

@@ -67,7 +67,8 @@ from pgherd.plan.steps import (
 )
 from pgherd.plan.store_steps import ReleaseLock
 from pgherd.plan.volumes.provider import AdjustVolume
-from pgjobs import TRANSFER, Goal, Phase, Report, annotation_of
+from pgjobs import TRANSFER, Goal, Phase, Report, annotation_of, diverged
+from pgjobs.cutover import DeletionArguments
 from pgjobs.keys import (
     CERTIFICATE_HOSTS,
     KEPT_COPIES,
@@ -270,7 +271,17 @@ def _upgrade(world: World, version: int) -> None:
 def _drop_previous_data(world: World, step: DeletePreviousData | NameData) -> None:
     if isinstance(step, NameData):
         _upgrade(world, int(step.version))
+    elif step.request.arguments_as(DeletionArguments).diverged:
+        world.change_instances(lambda one: _without_diverged(one, step) if one.name == step.member else one)
+        return
     world.change_instances(lambda instance: _annotated(instance, PREVIOUS_DATA, None))
+
+
+def _without_diverged(instance: Instance, step: DeletePreviousData) -> Instance:
+    if (member := instance.member) is None:
+        return instance
+    staying = [one._asdict() for one in member.diverged if one.name not in (step.identifiers or ())]
+    return replace(instance, member=replace(member, tags={**member.tags, diverged.TAG: staying}))
 
 
 def _transfer(world: World, step: RunTransfer) -> None:

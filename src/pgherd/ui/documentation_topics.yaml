@@ -100,7 +100,7 @@ runbooks/PostgresWithoutSpare: replica down not streaming, requested wal segment
 runbooks/PostgresArchiveStands: archive command failed, wal archiving stuck
 runbooks/PostgresBackupTooOld: backup failed, last backup old missing
 runbooks/PostgresClaimDeleted: pvc terminating
-runbooks/PostgresCommitsLeftBehind: archivenotreplayed
+runbooks/PostgresCommitsLeftBehind: archivenotreplayed commitssetaside rewindwaits, diverged commits
 runbooks/PostgresTwoWriters: twowriters, split brain between clusters
 runbooks/PostgresNotRestorable: notrestorable corruptpages
 runbooks/PostgresStandbyStale: stale standby

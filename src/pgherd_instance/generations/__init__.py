@@ -5,6 +5,7 @@
   resume from the :mod:`journal` after a crash.
 * :mod:`fallback` and :mod:`second_copy` keep a replica's old data while only the leader has the new data.
   :mod:`stranded` reports a member whose leader is gone.
+* :mod:`diverged` keeps the commits that a rewind would overwrite.
 * :mod:`deletion` guards and logs the deletion of a generation.
 * :mod:`earlier_files` translates all this from and to the files of earlier versions.
 """

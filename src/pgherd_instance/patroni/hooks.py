@@ -14,6 +14,7 @@ from pgherd_instance.patroni.features import (
     archived_tail,
     data_writer,
     dead_server,
+    diverged_commits,
     failed_start,
     full_volume,
     idle_slots,
@@ -44,6 +45,7 @@ TAGS = (
     slowness.tags,
     slowness.REPLICATION.tags,
     reinitialize.tags,
+    diverged_commits.GUARD.tags,
     failed_start.tags,
     wal_volume.CARETAKER.tags,
     archive.tags,
@@ -75,6 +77,7 @@ AFTER_CYCLE = (
     data_writer.DATA_WRITER.record,
     index_gate.follow_role,
     lost_commits.note_recovery,
+    diverged_commits.GUARD.end_wait,
     state_stamp.renew,
 )
 """Each takes ``Ha``. They run outside Patroni's handler for unexpected errors, so an exception ends Patroni."""
@@ -133,6 +136,7 @@ WRAPPERS: Wrappers = {
     "patroni.postgresql.Postgresql._pre_promote": (
         index_gate.close_if_unproven,
         lost_commits.note_promotion,
+        diverged_commits.note_promotion,
         right_to_write.require_end,
         archived_tail.replay_tail,
     ),

@@ -41,6 +41,7 @@ SCRIPTS: Mapping[str, str] = {
     "postgres_backup.sh": "manual-backup",
     "analyze.sh": "analyze",
     "repair_indexes.sh": "mend-indexes",
+    "read_diverged.sh": "read-diverged",
     "update_extensions.sh": "update-extensions",
     "job.sh": "job",
     "transfer.sh": "transfer",

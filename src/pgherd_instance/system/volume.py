@@ -30,6 +30,8 @@ LOSSES = "pgherd.losses"
 """Names each timeline that the data has left after a loss of volumes, with the time."""
 KEPT_END = "pgherd.kept-end"
 """Exists in a standby cluster's data directory if it has WAL that its source has lost."""
+ACKNOWLEDGED = "pgherd.acknowledged"
+"""Names the end of the acknowledged commits of each timeline that a synchronous standby has left."""
 SPARE = "spare_"
 SCRATCH = ("_new", "_old", "_copy", "_standby")
 """Endings of the directories whose rows all exist elsewhere."""
@@ -82,6 +84,11 @@ class VolumeLayout:
         """The file that names the directory to which the data has moved for the time of that copy."""
         return self.beside("set-aside")
 
+    @property
+    def diverged(self) -> Path:
+        """The directory with the copies of data whose last commits the leader lacks."""
+        return self.beside("diverged")
+
     def all_previous(self) -> list[Path]:
         """Return all directories with previous data, including spares."""
         directories = self.root.glob(f"{self.data.name}_*")
@@ -96,7 +103,7 @@ class VolumeLayout:
 
         With ``fsGroup``, the kubelet makes them writable for the group in each new pod, and PostgreSQL refuses that.
         """
-        for directory in (self.data, *self.root.glob(f"{self.data.name}_*")):
+        for directory in (self.data, *self.root.glob(f"{self.data.name}_*"), *self.diverged.glob("*")):
             if directory.is_dir() and directory.stat().st_uid == os.getuid():
                 directory.chmod(0o700)
 
@@ -140,7 +147,7 @@ class VolumeLayout:
 
     @property
     def space_awaited(self) -> Path:
-        """The same for a restore in place, which rewrites the file while it waits."""
+        """The same for a restore in place or a copy of diverged data, which rewrite the file while they wait."""
         return self.beside("space-awaited")
 
     @property

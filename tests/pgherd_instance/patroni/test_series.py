@@ -52,6 +52,7 @@ def test_a_shared_method_names_all_its_patches(found: dict[str, dict[str, list[s
         "features/data_writer.py",
         "features/index_gate.py",
         "features/lost_commits.py",
+        "features/diverged_commits.py",
         "features/state_stamp.py",
     ]
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from pgarchive.ownership import heartbeat
 from tests.support.host.system_processes import kill_at_once, signal_all
 from tests.support.platform.clusters import Cluster
+from tests.support.platform.diverged_copies import give_up_copies
 from tests.support.platform.platforms import Platform, broken_invariants, eventually
 
 CLAIMS = "persistentvolumeclaims"
@@ -79,7 +80,10 @@ def excuse_lost_volumes() -> None:
 
 
 def promote_without_archive(place: Platform, cluster: Cluster, archive: Path) -> str:
-    """Archive a commit that no replica has, and fail over while the store refuses. Return a query that finds it."""
+    """Archive a commit that no replica has, and fail over while the store refuses. Return a query that finds it.
+
+    The previous primary's copy is given up, so only the archive has the commit.
+    """
     primary, mode = cluster.primary(), archive.stat().st_mode
     signal_all([pid for pid, title in place.pids(primary).items() if "walsender" in title], signal.SIGSTOP)
     missed = cluster.ask("SELECT lo_create(0)")
@@ -91,6 +95,7 @@ def promote_without_archive(place: Platform, cluster: Cluster, archive: Path) ->
         eventually(lambda: any(map(cluster.writable, cluster.pods())), "a replica is promoted")
         archive.chmod(mode)
     cluster.wait_settled()
+    eventually(lambda: give_up_copies(place, cluster), "the previous primary has set the commit aside")
     return f"SELECT count(*) FROM pg_largeobject_metadata WHERE oid = {missed}"
 
 

@@ -257,7 +257,7 @@ FIRING = {
         "PostgresCommitsLeftBehind",
         {condition("Recovered"): "0x70"},
         3,
-        "shop/acid-a accepts writes, but may lack commits that are in its archive",
+        "shop/acid-a may lack commits that its archive or a member keeps",
         {"condition": "Recovered"},
     ),
     "a previous source that still writes": Firing(

@@ -115,13 +115,14 @@ def _kill_and_wait(team: Team, *pods: str) -> None:
 
 @operation(replicated, weight=1.5)
 def failover(team: Team) -> None:
-    """Kill the primary and keep it down. Asynchronous replication may lose the last commits, as documented."""
+    """Kill the primary and keep it down. Asynchronous replication may leave the last commits on that member."""
     primary, ledger = team.cluster.primary(), team.application.ledger
     with team.machine.staying_dead(primary):
         begin = time.time()
         _kill(team, primary)
         team.application.wait_for_write()
     if not synchronous(team):
+        team.may_diverge = True
         end = time.time()
         during = ledger.snapshot(begin - 1, end)
         ledger.replace(during, during, ledger.expected(), team.rows())
@@ -138,6 +139,7 @@ def manual_failover(team: Team) -> None:
         eventually(lambda: "pgherd failover" in cluster.condition("Ready")["message"], "the status names the fix")
         team.pgherd("failover", team.name, "--to", roles["replica"], "--yes")
         team.application.wait_for_write()
+    team.may_diverge = True
     during = ledger.snapshot(begin - 1, time.time())
     ledger.replace(during, during, ledger.expected(), team.rows())
     # With etcd, the watcher of invariants cannot see that a user has chosen this member.

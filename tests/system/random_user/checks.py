@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from tests.support.platform.clusters import Cluster
+from tests.support.platform.diverged_copies import diverged_copies, give_up_copies
 from tests.support.platform.platforms import broken_invariants, eventually
 from tests.support.safety.wal_directories import wait_for_own_wal
 from tests.system.random_user.auditor import patroni_of
@@ -37,6 +38,7 @@ def check_step(team: Team) -> None:
     ledger = team.application.ledger
     ledger.check_current(ledger.expected(), team.rows())
     _check_standby(team)
+    _give_up_diverged_commits(team)
     if "walVolume" in team.spec:
         wait_for_own_wal(team.machine, team.cluster)
     _check_archive(team)
@@ -92,6 +94,17 @@ def _check_standby(team: Team) -> None:
         wait_until_healthy(team.standby)
         expected, route = team.application.ledger.expected(), team.route.to(team.standby)
         eventually(lambda: route.rows() >= expected, f"the standby cluster {team.standby.name} has all rows")
+
+
+def _give_up_diverged_commits(team: Team) -> None:
+    """Require that only an asynchronous or forced failover leaves a copy, and that the user can delete it."""
+    may_diverge = team.may_diverge or not patroni_of(team.spec)["synchronous_mode"]
+    for cluster in filter(None, (team.cluster, team.standby)):
+        for name in diverged_copies(cluster):
+            assert may_diverge, f"{cluster.name} has set commits aside: {cluster.condition('Recovered')}"
+            team.transcript.add(f"pgherd restore {cluster.name} --confirm --diverged {name} --yes")
+        give_up_copies(team.machine, cluster)
+    team.may_diverge = False
 
 
 def _check_archive(team: Team) -> None:

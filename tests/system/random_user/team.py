@@ -63,6 +63,8 @@ class Team:
     """Everything that the commands of the current step have printed."""
     interruptions: list[str] = field(default_factory=list)
     """Each fault that has met a running operation, as ``OPERATION/STAGE/FAULT``."""
+    may_diverge: bool = False
+    """True from a failover that may leave commits behind until the end of its step."""
     numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
     audited_archive: Path | None = None
     _command_line: CommandLine | None = field(default=None, init=False)

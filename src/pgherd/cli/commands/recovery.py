@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Annotated
 
 import typer
@@ -37,6 +38,9 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     ] = False,
     back: Annotated[bool, typer.Option("--back", help="Roll back to the data from before --in-place.")] = False,
     keep: Annotated[bool, typer.Option("--confirm", help="Delete the data from before --in-place.")] = False,
+    diverged: Annotated[
+        str, typer.Option(help="With --confirm: delete this copy of diverged commits instead. pgherd status names it.")
+    ] = "",
     wait: Annotated[bool, typer.Option(help="With --at: wait until the new cluster accepts writes.")] = True,
     yes: Yes = False,
     dry_run: Annotated[
@@ -48,6 +52,8 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
         raise typer.BadParameter("pass exactly one of --at, --from-dump, --back and --confirm; --in-place needs --at")
     if backup and not at:
         raise typer.BadParameter("--backup needs --at")
+    if diverged and not keep:
+        raise typer.BadParameter("--diverged needs --confirm")
     if back:
         from pgherd.cli import upgrade
 
@@ -57,6 +63,9 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
         from pgherd.cli import operations
 
         request = operations.OperationRequest("Confirm", yes=yes, dry_run=dry_run)
+        if diverged:
+            loss = f"The commits in {diverged} are deleted for good. The data that the cluster serves stays."
+            request = replace(request, preconditions={"diverged": diverged}, consequence=loss)
         run(operations.ask(invocation_of(context), name, request))
         return
     if in_place:

@@ -26,7 +26,10 @@ EXPIRED = "expired"
 def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Delete the previous data that the request means."""
     observed, deletion = cluster.observed, _deletion(cluster, operation)
-    copies = [kept for kept in previous_copies(observed) if not kept.is_settled]
+    named = operation.diverged
+    copies = [kept for kept in previous_copies(observed) if not kept.is_settled and _concerns(kept, named)]
+    if named and not copies and not operation.is_running:
+        return failed(f"no member keeps diverged data named {named}. The condition Recovered has the names")
     if copies and (stranded := describe_stranded(observed)):
         return failed(f"the previous data may be the last copy: {stranded}")
     obstacles = [(kept, obstacle_to_deletion(observed, kept, deletion)) for kept in copies]
@@ -38,31 +41,41 @@ def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
     spared = next((why_kept(observed, kept, deletion, "upgrade") for kept, obstacle in obstacles if obstacle), "")
     if spared and not due and not operation.is_running:
         return failed(spared)
-    return _without_pods(cluster, due, spared)
+    return _without_pods(cluster, due, spared, f"{named} is deleted" if named else "no previous data remains")
+
+
+def _concerns(kept: PreviousCopy, named: str) -> bool:
+    """True if the request is about this copy. Confirming an upgrade or a restore leaves diverged data alone."""
+    if named:
+        return bool(kept.copy.diverged) and kept.copy.identifier == named
+    return not kept.copy.diverged or kept.copy.rows is Rows.GIVEN_UP
 
 
 def _deletion(cluster: Cluster, operation: PostgresOperation) -> Deletion:
     arguments = operation.spec.arguments
     if arguments.get(EXPIRED):
         return Deletion(Cause.EXPIRY, cluster.now)
-    identifiers = frozenset(filter(None, map(str.strip, arguments.get("identifier", "").split(","))))
+    names = operation.diverged or arguments.get("identifier", "")
+    identifiers = frozenset(filter(None, map(str.strip, names.split(","))))
     return Deletion(Cause.CONFIRMATION, parse_time(operation.metadata.creation_timestamp) or cluster.now, identifiers)
 
 
-def _without_pods(cluster: Cluster, due: list[PreviousCopy], spared: str) -> Progress:
+def _without_pods(cluster: Cluster, due: list[PreviousCopy], spared: str, done: str) -> Progress:
     """Give up the copies that no pod can delete now, and end. ``spared`` says why another copy stays."""
     if unrecorded := next((kept.member for kept in due if cluster.observed.claim_used_by(kept.member) is None), ""):
         return pending(f"{unrecorded} keeps the previous data but is not running")
     away = ", ".join(dict.fromkeys(kept.member for kept in due))
     later = f"any previous data of {away} is given up, and will be deleted when its pod runs" if due else ""
-    message = "; ".join(filter(None, (later, spared))) or "no previous data remains"
+    message = "; ".join(filter(None, (later, spared))) or done
     return succeeded(message, *renunciations(cluster, due))
 
 
 def due_confirmations(cluster: Cluster) -> Iterator[tuple[str, str]]:
     """Yield the name and the reason of the ``Confirm`` that the operator must create now, if any."""
     observed, expiry = cluster.observed, Deletion(Cause.EXPIRY, cluster.now)
-    reported, operations = [one for one in previous_copies(observed) if one.reporter], observed.operations
+    copies, operations = [one for one in previous_copies(observed) if one.reporter], observed.operations
+    given_up = [one for one in copies if one.copy.diverged and one.copy.rows is Rows.GIVEN_UP]
+    reported = given_up or [one for one in copies if not one.copy.diverged]
     if not reported or any(obstacle_to_deletion(observed, one, expiry) for one in reported):
         return
     if operations is None or observed.leader is None:

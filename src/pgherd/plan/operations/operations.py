@@ -134,7 +134,8 @@ def _goes_first(cluster: Cluster, operation: PostgresOperation, turn: Turn) -> b
     action, kind, leader = operation.spec.action, turn.operation.kind, cluster.observed.leader
     has_primary = leader is not None and leader.is_healthy
     may_be_rescued = not (has_primary or kind.replaces_data or kind.queueing is Queueing.FIRST)
-    return action in turn.stage.first or (may_be_rescued and action in RESCUES)
+    # The other operation may wait for the very member that cannot start until its diverged commits are given up.
+    return action in turn.stage.first or bool(operation.diverged) or (may_be_rescued and action in RESCUES)
 
 
 def _giving_way(cluster: Cluster, turn: Turn, turns: Sequence[Turn]) -> Turn:

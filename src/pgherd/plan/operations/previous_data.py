@@ -60,7 +60,7 @@ def why_not_move(cluster: Cluster) -> str:
 
 def awaited_keeper(cluster: Cluster) -> str:
     """Return why a rollback must wait for a member that has not reported its previous data; otherwise empty."""
-    away = [kept for kept in in_the_way(cluster.observed) if kept.reporter is None]
+    away = [kept for kept in in_the_way(cluster.observed) if kept.reporter is None and not kept.copy.diverged]
     if (kept := min(away, key=lambda one: one.copy.rows is Rows.UNKNOWN, default=None)) is None:
         return ""
     keeps = "may keep" if kept.copy.rows is Rows.UNKNOWN else "keeps"
@@ -85,7 +85,10 @@ def deletions(
         if kept.reporter is not None:
             is_wanted = deletion.cause is Cause.CONFIRMATION or kept.copy.rows is Rows.GIVEN_UP
             arguments = DeletionArguments(
-                version=kept.copy.version, identifiers=(kept.copy.identifier,), only_carried=not is_wanted
+                version=kept.copy.version,
+                identifiers=(kept.copy.identifier,),
+                only_carried=not is_wanted,
+                diverged=bool(kept.copy.diverged),
             )
             request = Request.of(DELETE_PREVIOUS_DATA, arguments, goal=Goal.SWITCH)
             yield step_in(kept.reporter, operation, DeletePreviousData, request=request, deletion=deletion)
@@ -99,7 +102,8 @@ def renunciations(cluster: Cluster, due: Sequence[PreviousCopy]) -> Iterator[Pat
 
 
 def _first_obstacle(cluster: Cluster, cause: Cause, command: str) -> str:
-    reasons = (why_kept(cluster.observed, kept, Deletion(cause), command) for kept in in_the_way(cluster.observed))
+    copies = in_the_way(cluster.observed, of_volumes=cause is Cause.MOVE)
+    reasons = (why_kept(cluster.observed, kept, Deletion(cause), command) for kept in copies)
     return next(filter(None, reasons), "")
 
 

@@ -85,4 +85,6 @@ def _within_limit(cluster: Cluster, operation: PostgresOperation, stage: Stage, 
 
 def _is_cure_requested(cluster: Cluster, stage: Stage) -> bool:
     waiting = (one for one in cluster.observed.operations or () if not (one.is_finished or one.is_running))
-    return any(one.spec.action in stage.ended_by and one.spec.approved is not False for one in waiting)
+    return any(
+        one.spec.action in stage.ended_by and one.spec.approved is not False and not one.diverged for one in waiting
+    )

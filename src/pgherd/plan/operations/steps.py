@@ -266,6 +266,8 @@ class DeletePreviousData(SubmitJob):
         return self.request.arguments_as(DeletionArguments).identifiers
 
     def describe(self) -> str:
+        if self.request.arguments_as(DeletionArguments).diverged:
+            return f"remove the diverged commits that {self.member} kept"
         return f"remove the data of PostgreSQL {self.version} that {self.member} kept"
 
 

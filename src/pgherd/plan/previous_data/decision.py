@@ -15,6 +15,7 @@ A move deletes the claim              no                no              no      
 
 * **A confirmation means the copies that the user could see**: those that were set aside before the request and, if it
   names system identifiers, have one of them.
+* **Diverged data is** ``UNIQUE``, **and only a confirmation that names it means it.** No rollback needs it.
 * **A replica that breaks during a switch can be rebuilt.** Its copy is ``UNKNOWN``, but the leader had all its rows.
 * **A deletion that has begun goes on.** A rollback that is requested meanwhile could otherwise return to half a copy.
 * **A move has no urgency**, so it never ends the possibility of a rollback.
@@ -68,6 +69,9 @@ def decide(copy: CopyRecord, deletion: Deletion, unfinished: Sequence[PostgresOp
     """Return why the copy must stay; None if it may be deleted."""
     if copy.rows is Rows.GIVEN_UP:
         return None
+    if copy.diverged:
+        is_named = deletion.cause is Cause.CONFIRMATION and copy.identifier in deletion.identifiers
+        return None if is_named else Obstacle.UNIQUE_ROWS
     obstacle = _unless_meant(copy, deletion) if deletion.cause is Cause.CONFIRMATION else _unless_spare(copy, deletion)
     return obstacle or (Obstacle.ROLLBACK_WAITS if any(rollbacks_ahead(deletion, unfinished)) else None)
 
@@ -92,7 +96,8 @@ def _unless_spare(copy: CopyRecord, deletion: Deletion) -> Obstacle | None:
 def rollbacks_ahead(deletion: Deletion, unfinished: Sequence[PostgresOperation]) -> Iterator[PostgresOperation]:
     """Yield the rollbacks that still need the previous data, and go before this deletion."""
     is_in_pod = deletion.cause in (Cause.CONFIRMATION, Cause.EXPIRY, Cause.UPGRADE)
-    if is_in_pod and any(one.is_running and one.spec.action in ("Confirm", "Upgrade") for one in unfinished):
+    running = (one for one in unfinished if one.is_running and not one.diverged)
+    if is_in_pod and any(one.spec.action in ("Confirm", "Upgrade") for one in running):
         return
     for rollback in (one for one in unfinished if one.spec.action == "Revert"):
         if rollback.stage is not StageName.REJOINING and not _is_overruled(rollback, deletion):

@@ -42,16 +42,28 @@ def why_kept(observed: Observed, kept: PreviousCopy, deletion: Deletion, command
 
 def describe(observed: Observed, kept: PreviousCopy, command: str = "") -> str:
     """Say that a copy is in the way. ``command`` is ``upgrade`` or ``restore``, which have the same flags."""
+    if kept.copy.diverged:
+        return f"{kept.member} keeps commits that the cluster lacks. To fix: {release_command(observed, kept)}"
     keeps = "has not reported whether it keeps" if kept.copy.rows is Rows.UNKNOWN else "keeps"
     return f"{kept.member} {keeps} previous data. To fix: {_cure(observed, kept, command)}"
 
 
-def in_the_way(observed: Observed) -> Iterator[PreviousCopy]:
-    """Yield the copies that an operation must consider. It does not touch the retained claims of removed members."""
+def release_command(observed: Observed, kept: PreviousCopy) -> str:
+    """Return the command that gives up a copy of diverged data."""
+    key = observed.key
+    return f"pgherd restore -n {key.namespace} {key.name} --confirm --diverged {kept.copy.identifier}"
+
+
+def in_the_way(observed: Observed, *, of_volumes: bool = False) -> Iterator[PreviousCopy]:
+    """Yield the copies that an operation must consider. It does not touch the retained claims of removed members.
+
+    A finished copy of diverged data concerns only an operation that replaces the volumes.
+    """
     declared = observed.manifest.spec.number_of_instances if isinstance(observed.manifest, Postgresql) else 0
     count = max(declared, observed.statefulset.spec.replicas if observed.statefulset is not None else 0)
     members = {f"{observed.key.name}-{ordinal}" for ordinal in range(count)} | {one.name for one in observed.instances}
-    return (kept for kept in previous_copies(observed) if kept.member in members and not kept.is_settled)
+    copies = (kept for kept in previous_copies(observed) if kept.member in members and not kept.is_settled)
+    return (kept for kept in copies if of_volumes or not kept.copy.diverged or kept.copy.lacks)
 
 
 def _cure(observed: Observed, kept: PreviousCopy, command: str) -> str:

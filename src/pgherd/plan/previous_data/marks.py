@@ -37,7 +37,7 @@ def plan_records(cluster: Cluster, *, acting: Container[str]) -> Iterator[PatchO
     for member in members_with_volumes(observed):
         records = records_of(observed, member)
         if switch and has_volume(observed, member) and all(one.operation != switch.metadata.uid for one in records):
-            mark = _mark(observed, switch, member, keeps_copy=bool(records))
+            mark = _mark(observed, switch, member, keeps_copy=any(not one.diverged for one in records))
             records = (*(one for one in records if one.identifier != mark.identifier), mark)
         yield from _write(cluster, member, records)
 

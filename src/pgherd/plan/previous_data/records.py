@@ -12,6 +12,7 @@ The cluster has another system identifier   ``UNKNOWN``
 The member reports the copy                 ``UNIQUE``
 It reports it as carried, and the upgrade   ``CARRIED``, with the end of the rollback period
 that has set it aside succeeds
+The member reports diverged commits         ``UNIQUE``, under the name of their copy
 The user confirms while the member is down  ``GIVEN_UP``
 The member serves without reporting it      none
 ==========================================  ================================================================
@@ -19,7 +20,7 @@ The member serves without reporting it      none
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
@@ -32,6 +33,7 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.previous_copies import CopyRecord, Rows, stored_copies
 from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.fields.operation_stages import StageName
+from pgjobs.diverged import Diverged
 from pgjobs.keys import UPGRADE_SUCCEEDED_AT
 
 ROLLBACK_PERIOD = timedelta(days=7)
@@ -59,7 +61,9 @@ def previous_copies(observed: Observed) -> Iterator[PreviousCopy]:
         instance = _instance(observed, member)
         report = previous_data(instance) if instance is not None and instance.running and not instance.lost else None
         for copy in records_of(observed, member):
-            if not is_planned(observed, copy):
+            if copy.diverged:
+                yield PreviousCopy(member, copy, instance if copy.identifier in _diverged_reports(instance) else None)
+            elif not is_planned(observed, copy):
                 is_reported = report is not None and report.identifier == copy.identifier and not report.awaits
                 yield PreviousCopy(member, copy, instance if is_reported else None)
 
@@ -72,8 +76,30 @@ def members_with_volumes(observed: Observed) -> list[str]:
 
 def records_of(observed: Observed, member: str) -> tuple[CopyRecord, ...]:
     """Return the records that a member's claim should have, without new plans."""
+    stored = stored_copies(observed.claim_used_by(member))
+    previous = _of_switches(observed, member, [one for one in stored if not one.diverged])
+    return (*previous, *_of_rewinds(observed, member, [one for one in stored if one.diverged]))
+
+
+def _of_rewinds(observed: Observed, member: str, stored: Sequence[CopyRecord]) -> Iterator[CopyRecord]:
+    """Yield the records of diverged data. Patroni publishes the reports together with the member's state."""
     instance = _instance(observed, member)
-    known = stored_copies(observed.claim_used_by(member)) or _presumed(observed, member)
+    reports, known = _diverged_reports(instance), {one.identifier: one for one in stored}
+    if instance is None or not _serves_current_data(observed, instance):
+        yield from (one for one in stored if one.identifier not in reports and not (one.lacks and reports))
+    for name, report in reports.items():
+        copy = known.get(name) or CopyRecord(identifier=name, rows=Rows.UNIQUE, since=parse_time(report.since))
+        yield replace(copy, version=report.version, diverged=report.commits, lacks=report.lacks)
+
+
+def _diverged_reports(instance: Instance | None) -> dict[str, Diverged]:
+    member = instance.member if instance is not None and instance.running and not instance.lost else None
+    return {report.name: report for report in member.diverged} if member is not None else {}
+
+
+def _of_switches(observed: Observed, member: str, stored: Sequence[CopyRecord]) -> tuple[CopyRecord, ...]:
+    instance = _instance(observed, member)
+    known = stored or _presumed(observed, member)
     records = {copy.identifier: copy for copy in known if not _is_void(observed, copy)}
     report = previous_data(instance) if instance is not None else None
     recorded = (records.pop(report.identifier, None) or records.pop("", None)) if report is not None else None
@@ -184,7 +210,9 @@ def _adopted(observed: Observed, report: PreviousData) -> CopyRecord:
 
 def _presumed(observed: Observed, member: str) -> tuple[CopyRecord, ...]:
     """Return the copy that the last restore or rollback has left on this member, if its claim has no record."""
-    last = _latest(one for one in _begun(observed) if switches(one) or one.spec.action == "Confirm")
+    last = _latest(
+        one for one in _begun(observed) if switches(one) or (one.spec.action == "Confirm" and not one.diverged)
+    )
     claim = observed.claim_used_by(member)
     if last is None or last.spec.action == "Upgrade" or claim is None or not has_volume(observed, member):
         return ()

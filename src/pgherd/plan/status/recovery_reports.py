@@ -1,4 +1,4 @@
-"""Reports the last recovery from an archive, and other archives of the same name. Both come from members' tags."""
+"""Reports the last recovery from an archive, diverged commits, and other archives of the same name."""
 
 from __future__ import annotations
 
@@ -8,15 +8,45 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
+from pgherd.facts.previous_copies import Rows
 from pgherd.facts.recovery_review import is_reviewed, recovery_reports, review_command
 from pgherd.plan.plan import DerivedCondition
+from pgherd.plan.previous_data.guard import release_command
+from pgherd.plan.previous_data.records import previous_copies
 from pgherd.plan.status.backups import StoredStatus
 
 NAMESAKES = "namesakes"
 
 
 def recovery_conditions(observed: Observed, previous: StoredStatus) -> Iterator[DerivedCondition]:
-    """Yield ``Recovered`` with the newest report. It describes a past event, so it outlasts the member that made it."""
+    """Yield ``Recovered``. A warning about the archive goes first, because the status may be its only record."""
+    found = [*_from_archive(observed, previous), *_diverged(observed)]
+    yield from sorted(found, key=lambda condition: bool(condition.status))[:1]
+
+
+def _diverged(observed: Observed) -> Iterator[DerivedCondition]:
+    """Describe the first copy of diverged data. One that waits for space goes first, and then the oldest."""
+    copies = [one for one in previous_copies(observed) if one.copy.diverged and one.copy.rows is not Rows.GIVEN_UP]
+    if not copies:
+        return
+    first = min(copies, key=lambda one: (not one.copy.lacks, str(one.copy.since), one.member))
+    copy, release = first.copy, release_command(observed, first)
+    others = [f"{one.copy.identifier} on {one.member}" for one in copies if one is not first]
+    more = f" Further copies: {', '.join(others)}." if others else ""
+    if copy.lacks:
+        problem = f"{first.member} has {copy.diverged}. The cluster lacks them. The member stays down until it has"
+        fix = f"increase spec.volume.size, or discard the commits with {release}"
+        message = f"{problem} space for a copy, which needs {copy.lacks} MiB more.{more} To fix: {fix}"
+    else:
+        problem = f"{first.member} has set aside {copy.diverged}. The cluster lacks them."
+        fix = f'read the rows from the copy {copy.identifier} (see "Read diverged commits" in the manual), then run'
+        message = f"{problem}{more} To fix: {fix} {release}"
+    reason = Reason.REWIND_WAITS if copy.lacks else Reason.COMMITS_SET_ASIDE
+    yield DerivedCondition(ConditionType.RECOVERED, False, reason, message)
+
+
+def _from_archive(observed: Observed, previous: StoredStatus) -> Iterator[DerivedCondition]:
+    """Yield the newest report of a recovery. It describes a past event, so it outlasts the member that made it."""
     kind = ConditionType.RECOVERED
     reports = [
         (str(tag.get("at")), tag.get("complete") is True, str(tag.get("message"))) for tag in recovery_reports(observed)
@@ -24,7 +54,7 @@ def recovery_conditions(observed: Observed, previous: StoredStatus) -> Iterator[
     reports += [
         (known["lastTransitionTime"], known["status"] == "True", known["message"])
         for known in previous.get("conditions") or ()
-        if known.get("type") == kind
+        if known.get("type") == kind and known.get("reason") not in (Reason.COMMITS_SET_ASIDE, Reason.REWIND_WAITS)
     ]
     if not reports:
         return

@@ -32,6 +32,7 @@ from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.replication import event_triggers
 from pgherd_instance.system import supervision
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.diverged import OWN_WORK
 from pgjobs.keys import INCOMPLETE_HELPERS
 
 logger = logging.getLogger(__name__)
@@ -334,6 +335,7 @@ def _not_updated(name: str, error: psycopg.Error) -> str:
 def create_log_tables(server: Session, *, hourly: bool) -> None:
     """Create daily or hourly foreign tables over the CSV logs, and drop those of the other kind."""
     with server.transaction():
+        server.execute(OWN_WORK)
         if not hourly:
             for day in range(8):
                 _drop(server, "VIEW", "v", f"postgres_log_{day}")

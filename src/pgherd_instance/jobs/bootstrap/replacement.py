@@ -19,6 +19,7 @@ from psycopg import errors, sql
 
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.sessions import Session
+from pgjobs.diverged import OWN_WORK
 
 _STATEMENT = re.compile(r"^(?=(?:CREATE|DO|DROP|GRANT|REVOKE) )", re.MULTILINE)
 """The start of a statement. The scripts indent the bodies of their functions."""
@@ -62,10 +63,12 @@ def run(server: Session, script: str) -> list[str]:
     """Run the script in one transaction, and return why helpers keep an earlier definition. Raises psycopg.Error."""
     try:
         with server.transaction():
+            server.execute(OWN_WORK)
             server.execute(script.encode())
     except _INCOMPATIBLE:
         try:
             with server.transaction():
+                server.execute(OWN_WORK)
                 return _run_each_statement(server, script)
         except _ForeignObject as name:
             return [f"{name} belongs to an application, so its schema is left alone"]

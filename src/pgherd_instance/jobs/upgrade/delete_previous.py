@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pgherd_instance.generations import previous, snapshot
+from pgherd_instance.generations import diverged, previous, snapshot
 from pgherd_instance.generations.deletion import Cause, delete_generation, may_delete
 from pgherd_instance.jobs.logical_upgrade import rollback
 from pgherd_instance.jobs.runner import Job
@@ -29,6 +29,9 @@ def answer(request: Request) -> None:
 
 def delete(layout: InstanceLayout, arguments: DeletionArguments) -> None:
     """Delete the named data, and end the replication to it."""
+    if arguments.diverged:
+        diverged.give_up(layout, arguments.identifiers or ())
+        return
     cause = Cause.CARRIED if arguments.only_carried else Cause.CONFIRMED
     directories, note = previous.named(layout, arguments.identifiers), rollback.read(layout)
     staying = {one.name for one in layout.all_previous() if one not in directories or not may_delete(one, cause)}

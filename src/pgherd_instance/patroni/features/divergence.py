@@ -48,10 +48,15 @@ def divergence(control: dict[str, str], wal: Path, leader: Any) -> str:
     if timeline == leader_timeline and checkpoint >= parse_lsn(leader_position):
         return "the last local checkpoint is ahead of the leader's WAL"
     segment = Segment.at(checkpoint, timeline, int(control["Bytes per WAL segment"]))
-    offset = checkpoint - segment.start
-    ours = _local(wal / str(segment), offset, RECORD_HEADER)
-    theirs = _at(leader, str(segment), offset, RECORD_HEADER)
-    return "the leader's WAL lacks the last local checkpoint" if ours and theirs and ours != theirs else ""
+    is_lacking = differs(wal, leader, segment, checkpoint, RECORD_HEADER)
+    return "the leader's WAL lacks the last local checkpoint" if is_lacking else ""
+
+
+def differs(wal: Path, leader: Any, segment: Segment, lsn: int, length: int) -> bool:
+    """True if both have this segment, with different bytes at ``lsn``."""
+    ours = _local(wal / str(segment), lsn - segment.start, length)
+    theirs = _at(leader, str(segment), lsn - segment.start, length)
+    return bool(ours and theirs and ours != theirs)
 
 
 def parents(history: bytes) -> Sequence[tuple[str, str]]:

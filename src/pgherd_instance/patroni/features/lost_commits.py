@@ -1,7 +1,8 @@
 """Keeps a standby cluster's copy of commits that its source has lost.
 
-After an ordinary failover of its source, a standby cluster that is ahead is rewound. But a primary that was chosen
-after the loss of volumes, or recovered from the archive, may lack acknowledged commits that only the standby has.
+After an ordinary failover of its source, a standby cluster that is ahead sets its commits aside and is rewound
+(:mod:`.diverged_commits`). But a primary that was chosen after the loss of volumes, or recovered from the archive, may
+lack so much that the user prefers the standby. So that one keeps serving its data.
 
 * Such a primary notes the timeline that it leaves, before a standby can reach it. The note is in the data directory, so
   the standby reads it with the login of ``pg_rewind``.

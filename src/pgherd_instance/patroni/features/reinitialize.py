@@ -11,8 +11,8 @@ Patroni would retry forever. Its option ``remove_data_directory_on_rewind_failur
 that a new copy fits.
 
 Invariant: data is deleted only if there is a better copy **and** disk space for it. The leader must accept writes and
-hold the leader lock, and its databases must fit on the volume once the old data is gone. ``pg_rewind`` would have
-discarded the same rows: those written after the histories diverged.
+hold the leader lock, and its databases must fit on the volume once the old data is gone. Commits that the leader lacks
+are set aside first, as before a rewind (``diverged_commits``).
 
 Data that lacks only WAL is sound. If no other replica streams and there is space, it stays until the copy is complete
 (:mod:`pgherd_instance.generations.fallback`).

@@ -120,6 +120,8 @@ class Candidacy:
     def __init__(self) -> None:
         self.proof = Proof()
         self.was_chosen = False
+        self.was_synchronous = False
+        """True from a race that this member has won with every acknowledged commit, until it is promoted."""
         self._grant: Grant | None = None
         self._lost_in = ""
         self._has_tried_archive = False
@@ -134,6 +136,7 @@ class Candidacy:
         if ha.cluster and not ha.cluster.is_unlocked():
             self._grant = None
             self.was_chosen = self.was_chosen and ha.has_lock(False)
+            self.was_synchronous &= ha.has_lock(False) and ha.state_handler.role != PostgresqlRole.PRIMARY
         if not major_of(Path(ha.state_handler.data_dir)):
             self.proof.check_claim(ha)  # the member that bootstraps never starts through ``recover``
         try:
@@ -176,6 +179,7 @@ class Candidacy:
             logger.info("the data of this member was replaced, so it waits until the operator has compared all members")
         wins = _is_fit(ha) if right is Right.GRANTED else right is Right.PATRONI_DECIDES and bool(is_healthiest(ha))
         self.was_chosen = wins and (is_chosen_by_user or right is Right.GRANTED)
+        self.was_synchronous = wins and is_proven and _is_synchronous(ha)
         self._lost_in = "" if wins else vacancy
         return wins
 
@@ -266,6 +270,17 @@ def _applies(ha: Any) -> bool:
         return True
     record = record_in(ha.cluster.config.data) if ha.cluster and ha.cluster.config else None
     return record is not None and record.end is None
+
+
+def _is_synchronous(ha: Any) -> bool:
+    """True if the last primary has acknowledged no commit that the winner of this race lacks.
+
+    In a quorum, the race has compared the voters, unless the user has named the candidate.
+    """
+    sync, name = ha.cluster.sync, ha.state_handler.name
+    if ha.is_standby_cluster() or not ha.sync_mode_is_active() or not sync.voters or sync.leader_matches(name):
+        return False
+    return bool((not sync.quorum and sync.matches(name)) or (ha.is_quorum_commit_mode() and not ha.cluster.failover))
 
 
 def _is_fit(ha: Any) -> bool:

@@ -49,11 +49,11 @@ def require_end(prepare: Original, server: Any) -> bool:
     """Return True if the promotion may go ahead. This follows the replay of the archive, which may supply the end."""
     if not prepare(server):
         return False
-    record = _record()
+    record = current_record()
     if record is None or _end(server) in (None, ZERO) or was_chosen():
         return True
     try:
-        may_promote = writer.may_promote(record, _position(server, **server.config.local_replication_address))
+        may_promote = writer.may_promote(record, position_at(server, **server.config.local_replication_address))
     except Exception as error:  # as in Patroni: nothing may break its loop
         logger.error("not promoting, because the local WAL position is unknown: %s", error)
         return False
@@ -66,13 +66,13 @@ def _keep_own_commits(is_needed: Original, rewind: Any, leader: Any) -> bool:
     server = rewind._postgresql
     if not is_needed(rewind, leader):
         return False
-    if not isinstance(leader, RemoteMember) or _record() is None:
+    if not isinstance(leader, RemoteMember) or current_record() is None:
         return True
     try:
-        source = _position(server, **leader.conn_kwargs())
+        source = position_at(server, **leader.conn_kwargs())
         _, timeline, lsn = rewind._get_local_timeline_lsn()
-        lost_commits.note_end(rewind, leader, _timeline(server, timeline)._replace(lsn=lsn), source)
-        if writer.may_rewind(_record(), int(server.sysid), source) and source.reaches(_end(server) or ZERO):
+        lost_commits.note_end(rewind, leader, local_history(server, timeline)._replace(lsn=lsn), source)
+        if writer.may_rewind(current_record(), int(server.sysid), source) and source.reaches(_end(server) or ZERO):
             return True
         logger.error("not rewinding, because the source may lack commits. pgherd demote --force discards them")
     except Exception as error:  # as above
@@ -98,36 +98,38 @@ def _is_left_behind(server: Any) -> bool:
     newest = max((int(file.stem, 16) for file in wal.glob(f"{'[0-9A-F]' * 8}.history")), default=1)
     try:
         end = _end(server) or _checkpoint(server)
-        return newest > end.timeline and not _timeline(server, newest).reaches(end)
+        return newest > end.timeline and not local_history(server, newest).reaches(end)
     except (KeyError, OSError, ValueError):  # the data directory is being replaced
         return False
 
 
 def _checkpoint(server: Any) -> End:
     control = server.controldata()
-    timeline = _timeline(server, int(control["Latest checkpoint's TimeLineID"]))
+    timeline = local_history(server, int(control["Latest checkpoint's TimeLineID"]))
     return timeline.end._replace(lsn=parse_lsn(control["Latest checkpoint location"]))
 
 
-def _timeline(server: Any, number: int) -> Position:
+def local_history(server: Any, number: int) -> Position:
+    """Return the history of a local timeline, with a position that no WAL reaches."""
     history = (Path(server.wal_dir) / history_file(number)).read_text() if number > 1 else ""
     return writer.position_of(server.sysid, number, ANY_POSITION, history)
 
 
-def _record() -> Record | None:
+def current_record() -> Record | None:
     """Read the configuration that tells Patroni its role. The server's own parameters follow only after the cycle."""
     return writer.record_in({"postgresql": global_config.get("postgresql")})
 
 
 def _end(server: Any) -> End | None:
-    record = _record()
+    record = current_record()
     if record is None:
         return ZERO
     end = writer.binding_end(record, int(server.sysid or 0))
     return lost_commits.kept_end(server, record) or ZERO if end == ZERO else end
 
 
-def _position(server: Any, **address: Any) -> Position:
+def position_at(server: Any, **address: Any) -> Position:
+    """Ask the server at this address for its position, with the replication login."""
     with server.get_replication_connection_cursor(**address) as cursor:
         cursor.execute("IDENTIFY_SYSTEM")
         identifier, timeline, lsn, _ = cursor.fetchone()

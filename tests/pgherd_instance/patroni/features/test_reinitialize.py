@@ -50,6 +50,8 @@ def test_two_independent_promotions(pods: Pods, parents: str) -> None:
     wait("both have the same rows", lambda: second.sql(rows) == first.sql(rows), first, second)
     reason = "different parent" if parents == "different" else "the last local checkpoint is ahead"
     assert reason in second.log()
+    (report,) = (second.data.parent / "diverged").glob("*.json")
+    assert second.run(f"{second.root}/scripts/read_diverged.sh", report.stem, "psql", "-Atc", rows) == "second"
 
 
 @pytest.mark.long

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from tests.support.platform.clusters import QUICK, Cluster
+from tests.support.platform.diverged_copies import diverged_copies, give_up_copies
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import broken_invariants, eventually
 from tests.system.e2e.faults.etcd_link import EtcdLink, etcd_link
@@ -31,13 +32,17 @@ class Result:
     longest_gap: float = 0.0
     recovery: float = 0.0
     broken: list[str] = field(default_factory=list)
+    copies: set[str] = field(default_factory=set)
+    """The copies of diverged commits that members have reported."""
 
     def complaints(self) -> list[str]:
-        """Return the broken promises. Asynchronous replication does not promise to keep every commit."""
-        lost = (
-            [f"{self.lost} acknowledged commits are lost"] if self.lost and self.schedule.mode != "asynchronous" else []
-        )
-        return [*lost, *self.broken]
+        """Return the broken promises. Only an asynchronous cluster may lack commits, and it must set them aside."""
+        is_asynchronous, found = self.schedule.mode == "asynchronous", []
+        if self.lost and not (is_asynchronous and self.copies):
+            found.append(f"{self.lost} acknowledged commits are lost")
+        if self.copies and not is_asynchronous:
+            found.append("a synchronous cluster has set commits aside")
+        return [*found, *self.broken]
 
 
 def carry_out(machine: LocalkubePlatform, schedule: Schedule, ttl: int = QUICK["ttl"]) -> Result:
@@ -74,7 +79,9 @@ def _carry_out(machine: LocalkubePlatform, schedule: Schedule, ttl: int, link: E
         _disturb(Injection(machine, cluster, link), schedule)
         begin = time.monotonic()
         try:
+            eventually(lambda: _has_rejoined(machine, cluster, result), "all members have rejoined")
             _wait_until_healthy(cluster, clients, synchronous=schedule.mode != "asynchronous")
+            result.copies |= diverged_copies(cluster)
         except AssertionError as error:
             result.broken.append(f"it did not recover: {error}")
         result.recovery = time.monotonic() - begin
@@ -121,6 +128,13 @@ def _disturb(injection: Injection, schedule: Schedule) -> None:
 
 def _victim(cluster: Cluster, fault: Fault, primary: str) -> str:
     return primary if fault.victim == PRIMARY else next(name for name in sorted(cluster.pods()) if name != primary)
+
+
+def _has_rejoined(machine: LocalkubePlatform, cluster: Cluster, result: Result) -> bool:
+    """Follow the status if a small volume has no space for another copy."""
+    if cluster.condition("Recovered").get("reason") == "RewindWaits":
+        result.copies |= give_up_copies(machine, cluster)
+    return cluster.settled() and cluster.replicates()
 
 
 def _wait_until_healthy(cluster: Cluster, clients: list[Workload], *, synchronous: bool) -> None:
