@@ -101,6 +101,9 @@ requested starting point %d …
 database "%s" must be vacuumed within %d transactions
 database "%s" has a collation version mismatch
 database is not accepting commands …
+database locale is incompatible with operating system
+could not {create locale|open collator for locale} "%s"
+collation "%s" has {version mismatch|no actual version}
 {oldest xmin|oldest multixact|cutoff for removing and freezing tuples} is far in the past
 page verification failed, calculated checksum %d but expected %d
 invalid page in block %d of relation …
