@@ -2447,8 +2447,9 @@ spec:
                     - keep
                     - disable
                     - drop
-                    description: '`keep` (default) leaves the role unchanged. `disable` revokes LOGIN. `drop` drops the role
-                      and reassigns its objects to the owner of each database. Roles created by hand are never changed.'
+                    description: '`disable` (default) revokes LOGIN and the role''s other flags. `keep` leaves them. `drop`
+                      drops the role and reassigns its objects to the owner of each database. Roles created by hand are never
+                      changed.'
                   databases:
                     type: string
                     enum:
@@ -3109,6 +3110,9 @@ spec:
                     definition:
                       type: string
                       description: UID of the CRD under which the object was last seen.
+                    keepsLogin:
+                      type: boolean
+                      description: True if only an explicit spec.removal ends the login.
               lastChange:
                 type: object
                 description: The last change of the manifest. Problems that began with it name its fields.
@@ -4284,8 +4288,8 @@ spec:
                     description: Honour `additionalSuperuserTeams` as well.
                   enable_team_member_deprecation:
                     type: boolean
-                    description: Rename roles of previous team members by appending `role_deletion_suffix` and revoke LOGIN;
-                      undo this when the member returns.
+                    description: Rename roles of previous team members by appending `role_deletion_suffix`; undo this when
+                      the member returns. Without it they lose LOGIN too, unless `spec.removal.roles` is `keep`.
                   role_deletion_suffix:
                     type: string
                     description: Suffix used for that renaming.

@@ -580,6 +580,12 @@ SECRET_TENANT = _annotation(
 ROTATED = _annotation(
     "pgherd.io/rotated", "Secret, pooler pod", _OPERATOR, "The time at which the login was rotated last."
 )
+ORIGINAL_REPLACED = _annotation(
+    "pgherd.io/original-replaced",
+    _SECRET,
+    _OPERATOR,
+    "The time at which a rotated login replaced the role's own password, which then expires.",
+)
 REPLACED_BY = _annotation(
     "pgherd.io/replaced-by", _SECRET, _OPERATOR, "On a previous Secret: the name of the Secret that replaced it."
 )

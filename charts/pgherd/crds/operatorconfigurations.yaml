@@ -1071,8 +1071,8 @@ spec:
                     description: Honour `additionalSuperuserTeams` as well.
                   enable_team_member_deprecation:
                     type: boolean
-                    description: Rename roles of previous team members by appending `role_deletion_suffix` and revoke LOGIN;
-                      undo this when the member returns.
+                    description: Rename roles of previous team members by appending `role_deletion_suffix`; undo this when
+                      the member returns. Without it they lose LOGIN too, unless `spec.removal.roles` is `keep`.
                   role_deletion_suffix:
                     type: string
                     description: Suffix used for that renaming.

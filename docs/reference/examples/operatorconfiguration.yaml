@@ -534,8 +534,8 @@ configuration:
     enable_postgres_team_crd: false
     # Honour `additionalSuperuserTeams` as well.
     enable_postgres_team_crd_superusers: false
-    # Rename roles of previous team members by appending `role_deletion_suffix` and revoke LOGIN; undo
-    # this when the member returns.
+    # Rename roles of previous team members by appending `role_deletion_suffix`; undo this when the
+    # member returns. Without it they lose LOGIN too, unless `spec.removal.roles` is `keep`.
     enable_team_member_deprecation: false
     # Suffix used for that renaming.
     role_deletion_suffix: "_deleted"

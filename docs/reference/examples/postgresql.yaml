@@ -513,8 +513,9 @@ spec:
   # applies only to names that leave in a later edit than the one that sets it. For any other name,
   # add it again and then remove it.
   removal:
-    # `keep` (default) leaves the role unchanged. `disable` revokes LOGIN. `drop` drops the role and
-    # reassigns its objects to the owner of each database. Roles created by hand are never changed.
+    # `disable` (default) revokes LOGIN and the role's other flags. `keep` leaves them. `drop` drops
+    # the role and reassigns its objects to the owner of each database. Roles created by hand are
+    # never changed.
     roles: "drop"
     # `keep` (default) leaves the database unchanged. `disable` refuses connections and keeps the
     # data. `drop` drops the database if `destroyDataOf` also lists it. Databases created by hand are

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from psycopg import errors, sql
 
 from pgherd.errors import DatabaseError
 from pgherd.facts.declared import Grant
 from pgherd.plan.databases.access_steps import (
+    AdmitGuests,
+    AdmitToPublicSchema,
     CloseDatabase,
     DropDatabase,
     DropPrivileges,
@@ -16,7 +20,7 @@ from pgherd.plan.databases.access_steps import (
     RevokePrivileges,
 )
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.postgres import grants
+from pgherd.postgres import grants, statements
 from pgherd.postgres.connection import Connection, execute_together, fetch
 from pgherd.postgres.skipped_databases import require_checked_indexes
 
@@ -36,6 +40,14 @@ async def run_access_step(conn: Connection, step: SqlStep) -> None:
             await execute_together(conn, grants.revoke(_place(step), step.privileges, step.creators, step.keeps))
         case DropPrivileges():
             await _drop_privileges(conn, step)
+        case AdmitGuests():
+            known = await existing_roles(conn, step.granted | step.revoked)
+            recorded = step.recorded - (step.granted - known)
+            await execute_together(
+                conn, statements.admit_guests(step.database, step.granted & known, step.revoked & known, recorded)
+            )
+        case AdmitToPublicSchema():
+            await admit_to_public_schema(conn, step.owner)
         case CloseDatabase():
             await conn.execute(
                 sql.SQL("ALTER DATABASE {} ALLOW_CONNECTIONS false").format(sql.Identifier(step.database))
@@ -49,6 +61,20 @@ async def run_access_step(conn: Connection, step: SqlStep) -> None:
             await conn.execute(sql.SQL("DROP DATABASE IF EXISTS {}").format(sql.Identifier(step.database)))
         case _:
             raise TypeError(f"no executor for {type(step).__name__}")
+
+
+async def existing_roles(conn: Connection, names: Iterable[str]) -> frozenset[str]:
+    """Return the names that are roles. One that is missing must not keep the others out, and ``public`` is none."""
+    rows = await fetch(conn, "SELECT rolname FROM pg_roles WHERE rolname = ANY (%s::text[])", list(names))
+    return frozenset(name for (name,) in rows)
+
+
+async def admit_to_public_schema(conn: Connection, owner: str, *, alone: bool = False) -> None:
+    """Let the owner create objects in the schema ``public``, if there is one. With ``alone``, PUBLIC loses that."""
+    if await fetch(conn, "SELECT FROM pg_namespace WHERE nspname = 'public'"):
+        await conn.execute(sql.SQL("GRANT CREATE ON SCHEMA public TO {}").format(sql.Identifier(owner)))
+        if alone:
+            await conn.execute("REVOKE CREATE ON SCHEMA public FROM PUBLIC")
 
 
 def _place(step: PrivilegeStep) -> Grant:

@@ -17,11 +17,12 @@ import msgspec
 import psycopg
 from psycopg import sql
 
+from pgherd.act.access import admit_to_public_schema
 from pgherd.act.sql import SILENCE
 from pgherd.api.manifest.database_options import InitSql
 from pgherd.desired.databases import scripts
 from pgherd.errors import DatabaseError, PgherdError, Unreachable
-from pgherd.facts.catalogs import INITIALIZATION, PENDING
+from pgherd.facts.catalogs import CLOSED_PUBLIC_SCHEMA, INITIALIZATION, PENDING
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import CONFIG_MAPS, PODS, SECRETS
@@ -32,6 +33,7 @@ from pgherd.postgres.statements import open_database
 from pgjobs.dumps import cures
 from pgjobs.dumps.adaptation import TARGET, TOLERATED, Run, Target
 from pgjobs.dumps.scripts import ScriptError, Statement
+from pgjobs.guests import GUESTS
 
 TIMEOUT = 100
 """Seconds for the scripts of one database. The cluster's other changes wait meanwhile."""
@@ -145,6 +147,8 @@ async def _setting(conn: Connection, name: str, role: str) -> str:
 async def _become_owner(conn: Connection, step: InitializeDatabase, *, is_secret: bool) -> None:
     for statement in open_database(step.database, step.owner, with_sql=bool(step.scripts)):
         await conn.execute(statement)
+    if conn.info.server_version // 10000 < CLOSED_PUBLIC_SCHEMA and await _setting(conn, GUESTS, ""):
+        await admit_to_public_schema(conn, step.owner, alone=True)
     if is_secret:
         await conn.execute(SILENCE)
         # Errors and warnings quote values too.

@@ -19,7 +19,7 @@ from dataclasses import dataclass
 import psycopg
 from psycopg import errors, sql
 
-from pgherd.act.access import run_access_step
+from pgherd.act.access import existing_roles, run_access_step
 from pgherd.act.outcome import Failure, LeftOut
 from pgherd.act.schemas import run_schema_step
 from pgherd.errors import DatabaseError
@@ -33,6 +33,7 @@ from pgherd.plan.databases.sql_steps import (
     CreateDatabase,
     CreatePublication,
     CreateRole,
+    DropPassword,
     DropPublication,
     DropRole,
     GiveLogin,
@@ -145,6 +146,8 @@ async def _run_role_step(conn: Connection, step: RoleStep) -> None:
         case AlterRole():
             verifier = await _verifier(conn, step)
             await _execute(conn, statements.alter_role(step.role, step.flags, verifier), silent=verifier is not None)
+        case DropPassword():
+            await _execute(conn, statements.drop_password(step.role))
         case GrantMembership():
             await _execute(conn, statements.grant_membership(step.group, step.role, admin=step.admin))
         case RevokeMembership():
@@ -177,7 +180,7 @@ async def _run(conn: Connection, step: SqlStep) -> None:
     match step:
         case RoleStep():
             await _run_role_step(conn, step)
-        case CreateDatabase(is_closed=True):
+        case CreateDatabase() if step.is_closed or step.guests is not None:
             async with naming_template_clients(conn, step.describe()):
                 await _create_closed_database(conn, step)
         case CreateDatabase():
@@ -266,7 +269,7 @@ async def _create_database(conn: Connection, step: CreateDatabase) -> None:
 
 
 async def _create_closed_database(conn: Connection, step: CreateDatabase) -> None:
-    """Create it under another name, so that the database and the record of its state appear in one transaction."""
+    """Create it under another name, so that it appears with its privileges and its records in one transaction."""
     draft = f"pgherd_new_{hashlib.sha256(step.database.encode()).hexdigest()[:16]}"
     await conn.execute(statements.drop_draft_database(draft))
     major = conn.info.server_version // 10000
@@ -284,8 +287,18 @@ async def _create_closed_database(conn: Connection, step: CreateDatabase) -> Non
         fix = f"choose a locale of the image that fits the encoding, such as C, in spec.databaseOptions.{step.database}"
         problem = f"{step.describe()}: {bad.diag.message_primary}. To fix: {fix}"
         raise DatabaseError(problem, sqlstate=bad.sqlstate or "") from None
+    if step.is_closed:
+        changes = list(statements.name_draft_database(draft, step.database))
+    else:
+        changes = list(statements.release_draft_database(draft, step.database, step.owner))
+    if step.guests is not None:
+        guests = await existing_roles(conn, step.guests)
+        changes += [
+            statements.close_to_public(step.database),
+            *statements.admit_guests(step.database, guests, (), guests),
+        ]
     try:
-        await execute_together(conn, statements.name_draft_database(draft, step.database))
+        await execute_together(conn, changes)
     except errors.DuplicateDatabase:
         await conn.execute(statements.drop_draft_database(draft))
 

@@ -91,6 +91,7 @@ _TENANTS = {
             "state": {"type": "string", "description": "Served, Held, Released or Missing."},
             "message": {"type": "string", "description": "The cause of that state, or an error."},
             "definition": {"type": "string", "description": "UID of the CRD under which the object was last seen."},
+            "keepsLogin": {"type": "boolean", "description": "True if only an explicit spec.removal ends the login."},
         },
     },
 }

@@ -150,7 +150,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
         **_totals(replace(ahead, steps=steps), dropped_tenants),
         "hasTenants": context is not None and context.postgresql.spec.tenants is not None,
         "dangerous": [warning.fault.path for warning in advice if warning.reason == "ParameterDangerous"],
-        "notes": [*result.notes, *ahead.notes],
+        "notes": list(ahead.notes),
         "atOnce": _totals(result.at_once) if result.at_once is not None else None,
         "heldBack": [
             {"what": blocked.what, "because": blocked.because}

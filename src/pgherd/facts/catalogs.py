@@ -101,6 +101,10 @@ class DatabaseFacts:
     connection_limit: int = -1
     is_public: bool = True
     """True if every role may connect."""
+    guests: frozenset[str] | None = None
+    """The roles in its record (:mod:`pgjobs.guests`); None if the operator has not created it closed to PUBLIC."""
+    may_connect: frozenset[str] = frozenset()
+    """The roles with their own CONNECT. They are read only if the database has that record."""
 
     @property
     def is_entered(self) -> bool:
@@ -108,6 +112,8 @@ class DatabaseFacts:
         return self.allows_connections and self.name not in ("template0", "template1")
 
 
+CLOSED_PUBLIC_SCHEMA = 15
+"""The first major version in which only the owner of a database may create objects in its schema ``public``."""
 INVALID_DATABASE = -2
 """The connection limit of a database whose DROP was interrupted."""
 
@@ -168,7 +174,7 @@ class Catalogs:
     powerful_roles: frozenset[str] = frozenset()
     """The superusers, and the roles with access to the server's files or programs."""
     may_not_connect: frozenset[tuple[str, str]] = frozenset()
-    """Pairs of a role that was asked for and a database on which it lacks CONNECT."""
+    """Pairs of a role that was asked for and a database on which it lacks CONNECT, unless the operator grants that."""
     installable: Mapping[str, Installable] | None = None
     """The extensions that the server has files for. They are read only if the manifest names one."""
     tenants: Mapping[str, TenantRecord] = field(default_factory=dict)

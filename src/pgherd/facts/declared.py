@@ -49,13 +49,14 @@ class OptionKind(StrEnum):
     """The values are stored in the record."""
 
     ADMIN = "admin"
+    FLAG = "flag"
     MEMBER = "member"
     SETTING = "setting"
 
 
 @dataclass(frozen=True, order=True)
 class RoleOption:
-    """One membership, admin option or setting of ``spec.userOptions``. ``name`` is that of the group or the setting."""
+    """One flag, membership, admin option or setting that a role was given. ``name`` is the flag, group or setting."""
 
     role: str
     kind: OptionKind
@@ -64,7 +65,7 @@ class RoleOption:
 
 @dataclass(frozen=True)
 class Declared:
-    """Declared objects. ``roles`` and ``databases`` are recorded only if a removal policy applies to them.
+    """Declared objects. Removed ``roles`` and ``databases`` stay recorded only if a removal policy applies to them.
 
     ``closed`` lists the databases for which the operator has disabled connections.
     """
@@ -80,4 +81,4 @@ class Declared:
 
 
 NOTHING_DECLARED = Declared()
-"""Record of a cluster whose manifests never listed a privilege or asked for a removal."""
+"""Record of a cluster that is new or was just adopted."""

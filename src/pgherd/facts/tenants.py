@@ -101,7 +101,11 @@ class TenantState(StrEnum):
 
 
 class ListedTenant(Part, frozen=True, kw_only=True, omit_defaults=True):
-    """One entry of ``status.tenants``. ``definition`` is the UID of the CRD under which the object was last seen."""
+    """One entry of ``status.tenants``. ``definition`` is the UID of the CRD under which the object was last seen.
+
+    ``keeps_login``: the default of ``spec.removal`` spares it, because no edit under that default has released it. It
+    is None in the entries of 0.4.0.
+    """
 
     namespace: str
     name: str
@@ -109,6 +113,7 @@ class ListedTenant(Part, frozen=True, kw_only=True, omit_defaults=True):
     state: str
     message: str = ""
     definition: str = ""
+    keeps_login: bool | None = None
 
     @property
     def ownership(self) -> str:

@@ -9,6 +9,7 @@ from pgherd.facts.contents import Contents
 from pgherd.facts.declared import Grant, GrantFacts
 from pgherd.forecast.draft import Draft
 from pgherd.plan.databases.access_steps import (
+    AdmitGuests,
     CloseDatabase,
     DropDatabase,
     DropPrivileges,
@@ -29,6 +30,11 @@ def run(draft: Draft, catalogs: Catalogs, step: SqlStep) -> Catalogs:
             role = catalogs.roles[step.role]
             changed = replace(role, needed_in=role.needed_in - {step.database})
             return replace(catalogs, roles=draft.with_item(catalogs.roles, step.role, changed))
+        case AdmitGuests():
+            database = catalogs.databases[step.database]
+            may_connect = (database.may_connect | step.granted) - step.revoked
+            database = replace(database, guests=step.recorded, may_connect=may_connect)
+            return replace(catalogs, databases=draft.with_item(catalogs.databases, step.database, database))
         case CloseDatabase() | OpenDatabase():
             database = replace(catalogs.databases[step.database], allows_connections=isinstance(step, OpenDatabase))
             return replace(catalogs, databases=draft.with_item(catalogs.databases, step.database, database))

@@ -40,7 +40,7 @@ from pgherd.facts.verifiers import MD5, Verifier
 from pgherd.forecast import access, schemas
 from pgherd.forecast.draft import Draft
 from pgherd.forecast.world import STAND_IN, World
-from pgherd.plan.databases.access_steps import DropPrivileges, PrivilegeStep, WholeDatabaseStep
+from pgherd.plan.databases.access_steps import AdmitToPublicSchema, DropPrivileges, PrivilegeStep, WholeDatabaseStep
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.rotation_steps import CopyPassword, DrawLogin
 from pgherd.plan.databases.schemas import NEW_DATABASE
@@ -53,6 +53,7 @@ from pgherd.plan.databases.sql_steps import (
     CreateDatabase,
     CreatePublication,
     CreateRole,
+    DropPassword,
     DropPublication,
     DropRole,
     GiveLogin,
@@ -77,7 +78,7 @@ MembershipStep = GrantMembership | RevokeMembership
 def run(world: World, step: SqlStep) -> None:
     """Change the catalogs as the server would. Raises NotImplementedError for an unknown kind of step."""
     catalogs, draft = world.observed.catalogs, world.draft
-    if not isinstance(catalogs, Catalogs):
+    if not isinstance(catalogs, Catalogs) or isinstance(step, AdmitToPublicSchema):
         return
     if isinstance(step, PrivilegeStep | DropPrivileges | WholeDatabaseStep):
         changed = access.run(draft, catalogs, step)
@@ -91,7 +92,7 @@ def run(world: World, step: SqlStep) -> None:
             desired = draft.once("desired contents", lambda: desired_contents(world.context))
             if desired.asks_for(step.database):
                 contents = draft.with_item(contents, step.database, _empty(desired, step.database))
-        databases = draft.with_item(catalogs.databases, step.database, DatabaseFacts(step.database, step.owner))
+        databases = draft.with_item(catalogs.databases, step.database, _database(catalogs, step))
         changed = replace(catalogs, databases=databases, contents=contents)
         if isinstance(step, CreateDatabase) and step.is_closed:
             creations = draft.with_item(catalogs.creations, step.database, Creation(step.locale, PENDING))
@@ -103,6 +104,18 @@ def run(world: World, step: SqlStep) -> None:
     else:
         raise NotImplementedError(type(step).__name__)
     world.observed = replace(world.observed, catalogs=changed)
+
+
+def _database(catalogs: Catalogs, step: CreateDatabase | AlterDatabaseOwner) -> DatabaseFacts:
+    if existing := catalogs.databases.get(step.database):
+        may_connect = (existing.may_connect - {existing.owner}) | {step.owner}
+        return replace(
+            existing, owner=step.owner, owner_is_superuser=False, connection_limit=-1, may_connect=may_connect
+        )
+    if not isinstance(step, CreateDatabase) or step.guests is None:
+        return DatabaseFacts(step.database, step.owner)
+    guests = frozenset(filter(catalogs.has_role, step.guests))
+    return DatabaseFacts(step.database, step.owner, is_public=False, guests=guests, may_connect=guests | {step.owner})
 
 
 def initialize(world: World, step: InitializeDatabase) -> None:
@@ -153,7 +166,7 @@ def _roles(draft: Draft, roles: Mapping[str, RoleFacts], step: RoleStep) -> Mapp
         case RetireLogin():
             role = roles[step.role]
             settings = {**role.settings, LEFT: step.left_at}
-            retired = replace(role, name=step.name, flags=role.flags - {"LOGIN"}, settings=settings)
+            retired = replace(role, name=step.name, flags=role.flags - {"LOGIN", "SUPERUSER"}, settings=settings)
             return draft.with_item(draft.without(roles, step.role), step.name, retired)
         case RestoreLogin():
             role = roles[step.present]
@@ -248,6 +261,8 @@ def _role(role: RoleFacts, step: RoleStep) -> RoleFacts:
             if step.password is None:
                 return replace(role, flags=flags)
             return replace(role, flags=flags, verifier=verifier(step.method), password_fits=True)
+        case DropPassword():
+            return replace(role, verifier=None, password_fits=False)
         case SetInheritance():
             groups = (
                 replace(one, inherits=step.inherits) if one.group == step.group else one for one in role.member_of

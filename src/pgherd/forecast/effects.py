@@ -25,6 +25,7 @@ from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
 from pgherd.plan.children.service_account import SHARED_KINDS
+from pgherd.plan.databases.access_steps import AdmitToPublicSchema
 from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.databases.sql_steps import GrantMembership, RevokeMembership, SqlStep
@@ -95,7 +96,7 @@ PATRONI_DEFAULTS = {
 """Values of parameters that are not set (Patroni's documentation, dynamic configuration)."""
 
 
-UNOBSERVED = (InstallHelpers, ReloadMember, RedirectSecrets, AbandonTransfer, EndMigration)
+UNOBSERVED = (AdmitToPublicSchema, InstallHelpers, ReloadMember, RedirectSecrets, AbandonTransfer, EndMigration)
 """Steps that change nothing that the planner observes, such as the Secrets of applications.
 
 Each comes with another step, such as a write to its operation, whose effect keeps it from being planned again.

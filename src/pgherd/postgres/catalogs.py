@@ -10,6 +10,7 @@ from collections.abc import Iterable
 import psycopg
 from psycopg.rows import TupleRow
 
+from pgherd.desired.databases.roles import LOGIN_OF
 from pgherd.facts.catalogs import (
     INITIALIZATION,
     ROLE_FLAGS,
@@ -26,6 +27,7 @@ from pgherd.facts.schemas import Installable
 from pgherd.facts.verifiers import Verifier
 from pgherd.lanes import computed
 from pgherd.postgres.connection import Connection, Query, fetch, fetch_together
+from pgjobs.guests import GUESTS, decode_guests
 
 # Before version 19, there are 2^32 multixact members, 52352 in each file. Half their number has the limit of an age.
 _SERVER = """
@@ -61,6 +63,7 @@ SELECT r.rolname,
            OR EXISTS (SELECT FROM unnest(s.setconfig) c (setting) WHERE starts_with(c.setting, 'pgherd.login_of='))
  WHERE r.rolname = ANY (%s::text[])
     OR r.rolname ~ '[0-9]{6}$' AND left(r.rolname, -6) = ANY (%s::text[])
+    OR EXISTS (SELECT FROM unnest(s.setconfig) c (setting) WHERE c.setting = ANY (%s::text[]))
     OR EXISTS (SELECT FROM unnest(s.setconfig) c (setting) WHERE starts_with(c.setting, 'pgherd.team='))
  ORDER BY r.rolname
 """
@@ -71,6 +74,7 @@ _MEMBERSHIPS = """
 WITH RECURSIVE inside (member, granted) AS (
     SELECT m.member, m.roleid FROM pg_auth_members m JOIN pg_roles r ON r.oid = m.member
      WHERE r.rolname = ANY (%s::text[]) OR r.rolname ~ '[0-9]{6}$' AND left(r.rolname, -6) = ANY (%s::text[])
+        OR r.oid IN (SELECT setrole FROM pg_db_role_setting, unnest(setconfig) c WHERE c = ANY (%s::text[]))
     UNION
     SELECT i.member, m.roleid FROM inside i JOIN pg_auth_members m ON m.member = i.granted
 )
@@ -87,8 +91,12 @@ SELECT member.rolname, granted.rolname, bool_or(direct.admin_option),
 # A connection limit of -2 marks a database whose DROP was interrupted. It accepts no connections.
 _DATABASES = """
 SELECT d.datname, r.rolname, d.datallowconn AND d.datconnlimit <> -2, r.rolsuper, d.datconnlimit,
-       has_database_privilege('public', d.oid, 'CONNECT') IS TRUE
+       has_database_privilege('public', d.oid, 'CONNECT') IS TRUE, g.record,
+       ARRAY(SELECT pg_get_userbyid(grantee)::text FROM aclexplode(d.datacl)
+              WHERE g.record IS NOT NULL AND privilege_type = 'CONNECT' AND grantee <> 0)
   FROM pg_database d JOIN pg_roles r ON r.oid = d.datdba
+  LEFT JOIN (SELECT setdatabase, substr(c, strpos(c, '=') + 1) FROM pg_db_role_setting, unnest(setconfig) c
+              WHERE setrole = 0 AND starts_with(c, %s)) g (database, record) ON g.database = d.oid
  ORDER BY d.datname
 """
 
@@ -113,10 +121,19 @@ SELECT coalesce(r.rolname, ''), coalesce(d.datname, ''), lower(split_part(c, '='
  ORDER BY 1, 2, 3
 """
 
+# In a database with a record of its guests, only the owner is checked. Most other roles are meant to stay out.
 _MAY_NOT_CONNECT = """
-SELECT r.rolname, d.datname
-  FROM pg_database d JOIN pg_roles r ON NOT has_database_privilege(r.oid, d.oid, 'CONNECT')
- WHERE NOT has_database_privilege('public', d.oid, 'CONNECT') AND r.rolcanlogin AND r.rolname = ANY (%s::text[])
+WITH closed AS (
+    SELECT oid, datname, datdba, oid IN (SELECT setdatabase FROM pg_db_role_setting, unnest(setconfig) c
+                                          WHERE setrole = 0 AND starts_with(c, %s)) AS has_guests
+      FROM pg_database WHERE NOT has_database_privilege('public', oid, 'CONNECT')
+), asked AS (SELECT oid, rolname FROM pg_roles WHERE rolcanlogin AND rolname = ANY (%s::text[]))
+SELECT rolname, datname
+  FROM (SELECT r.oid, rolname, d.oid, datname FROM closed d JOIN asked r ON r.oid = d.datdba WHERE has_guests
+         UNION ALL
+        SELECT r.oid, rolname, d.oid, datname FROM closed d CROSS JOIN asked r WHERE NOT has_guests
+       ) pairs (role, rolname, database, datname)
+ WHERE NOT has_database_privilege(role, database, 'CONNECT')
 """
 
 _COMMENTS = """
@@ -137,16 +154,17 @@ async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: It
 
     For the roles in ``leaving``, which are to be dropped, dependencies are read too.
     """
-    desired = sorted(set(role_names))
-    names = sorted({*desired, *leaving})
+    asked, dropped = set(role_names), set(leaving)
+    desired, names = sorted(asked), sorted(asked | dropped)
+    chosen = [f"{LOGIN_OF}={name}" for name in names]
     queries: tuple[Query, ...] = (
         (_SERVER, ()),
-        (_MEMBERSHIPS, (names, names)),
-        (_ROLES, (desired, names, names)),
-        (_DATABASES, ()),
+        (_MEMBERSHIPS, (names, names, chosen)),
+        (_ROLES, (sorted(asked - dropped), names, names, chosen)),
+        (_DATABASES, (f"{GUESTS}=",)),
         (_CREATIONS, (f"{INITIALIZATION}=",)),
         (_OVERRIDES, (desired,)),
-        (_MAY_NOT_CONNECT, (desired,)),
+        (_MAY_NOT_CONNECT, (f"{GUESTS}=", desired)),
         (_COMMENTS, ()),
     )
     server, memberships, roles, databases, creations, overrides, refused, comments = await fetch_together(conn, queries)
@@ -155,7 +173,7 @@ async def read_catalogs(conn: Connection, role_names: Iterable[str], leaving: It
     return Catalogs(
         server_version=version,
         roles=read,
-        databases={name: DatabaseFacts(name, *facts) for name, *facts in databases},
+        databases=await computed(_read_databases, databases),
         transaction_id_age=age,
         unread_roles=frozenset(every_name) - read.keys(),
         creations={name: Creation(DatabaseLocale(*locale), state) for name, state, *locale in creations},
@@ -173,6 +191,15 @@ async def read_installable(conn: Connection) -> dict[str, Installable] | None:
     except (psycopg.ProgrammingError, psycopg.DataError):
         return None
     return {name: Installable(tuple(requires), schema) for name, requires, schema in rows}
+
+
+def _read_databases(rows: Iterable[TupleRow]) -> dict[str, DatabaseFacts]:
+    databases = {}
+    for name, owner, is_open, of_superuser, limit, is_public, record, may_connect in rows:
+        guests = None if record is None else decode_guests(record)
+        facts = DatabaseFacts(name, owner, is_open, of_superuser, limit, is_public, guests, frozenset(may_connect))
+        databases[name] = facts
+    return databases
 
 
 def _read_roles(memberships: Iterable[TupleRow], rows: Iterable[TupleRow]) -> dict[str, RoleFacts]:

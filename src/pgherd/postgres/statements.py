@@ -6,7 +6,7 @@ Passwords leave this program as verifiers only (:mod:`pgherd.postgres.passwords`
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 from psycopg import sql
 
@@ -18,6 +18,7 @@ from pgherd.desired.streams.replication import PUBLISHED
 from pgherd.facts.catalogs import DONE, INITIALIZATION, PENDING, ROLE_FLAGS, SEARCH_PATH, DatabaseLocale, setting_values
 from pgherd.facts.secret import Secret
 from pgherd.plan.databases.sql_steps import CopyLimits, GiveLogin
+from pgjobs.guests import GUESTS, encode_guests
 
 _PUBLISHED = ", ".join(sorted(PUBLISHED))
 _FLAGS = {flag: sql.SQL(flag) for name in ROLE_FLAGS for flag in (name, f"NO{name}")}
@@ -38,6 +39,10 @@ def _attributes(flags: Iterable[str], verifier: Secret | None) -> sql.Composed:
     if verifier is not None:
         parts.append(sql.SQL("PASSWORD {}").format(sql.Literal(verifier.reveal())))
     return sql.Composed([sql.SQL(" "), sql.SQL(" ").join(parts)])
+
+
+def drop_password(name: str) -> sql.Composed:
+    return sql.SQL("ALTER ROLE {} PASSWORD NULL").format(sql.Identifier(name))
 
 
 def grant_membership(group: str, member: str, *, admin: bool = False) -> sql.Composed:
@@ -116,7 +121,7 @@ def give_login(step: GiveLogin, *, exists: bool) -> Iterator[sql.Composed]:
 
 def retire_login(role: str, left_at: str) -> tuple[sql.Composed, ...]:
     """Disable the login and record the time in a setting. Run in one transaction."""
-    return alter_role(role, ("NOLOGIN",), None), set_role_setting(role, LEFT, left_at)
+    return alter_role(role, ("NOLOGIN", "NOSUPERUSER"), None), set_role_setting(role, LEFT, left_at)
 
 
 def rename_role(role: str, name: str) -> sql.Composed:
@@ -181,6 +186,33 @@ def name_draft_database(draft: str, name: str) -> tuple[sql.Composed, ...]:
         sql.SQL("ALTER DATABASE {} ALLOW_CONNECTIONS true CONNECTION LIMIT 0").format(database),
         _record_initialization(name, PENDING),
     )
+
+
+def release_draft_database(draft: str, name: str, owner: str) -> tuple[sql.Composed, ...]:
+    """Give a database that needs no initialization its name, its owner and its clients. Run in one transaction."""
+    database = sql.Identifier(name)
+    return (
+        sql.SQL("ALTER DATABASE {} RENAME TO {}").format(sql.Identifier(draft), database),
+        sql.SQL("ALTER DATABASE {} ALLOW_CONNECTIONS true").format(database),
+        alter_database_owner(name, owner),
+    )
+
+
+def close_to_public(name: str) -> sql.Composed:
+    """Revoke CONNECT. TEMPORARY stays, because it serves only the roles that may connect."""
+    return sql.SQL("REVOKE CONNECT ON DATABASE {} FROM PUBLIC").format(sql.Identifier(name))
+
+
+def admit_guests(
+    name: str, granted: Collection[str], revoked: Collection[str], recorded: Iterable[str]
+) -> Iterator[sql.Composed]:
+    """Change CONNECT with its record. Run in one transaction."""
+    database = sql.Identifier(name)
+    grant, revoke = sql.SQL("GRANT CONNECT ON DATABASE {} TO {}"), sql.SQL("REVOKE CONNECT ON DATABASE {} FROM {}")
+    for change, roles in ((grant, granted), (revoke, revoked)):
+        if roles:
+            yield change.format(database, sql.SQL(", ").join(map(sql.Identifier, sorted(roles))))
+    yield sql.SQL("ALTER DATABASE {} SET {} TO {}").format(database, sql.Identifier(GUESTS), encode_guests(recorded))
 
 
 def open_database(name: str, owner: str, *, with_sql: bool) -> tuple[sql.Composed, ...]:

@@ -70,7 +70,7 @@ def read(text: str, namespace: str, name: str) -> Draft:
     ]
     messages += [
         Message(document.line(fault.path), str(fault), stops=False, instead=fault.intended_key)
-        for fault in (*result.skipped, *result.warnings, *result.notes)
+        for fault in (*result.skipped, *result.warnings)
     ]
     metadata = document.content.get("metadata") or {}
     if document.content.get("kind") != "postgresql":

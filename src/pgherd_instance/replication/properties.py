@@ -15,6 +15,7 @@ from psycopg import sql
 
 from pgherd_instance.replication import Session
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.guests import GUESTS
 from pgjobs.sql_quoting import identifier
 
 
@@ -107,10 +108,18 @@ def of_roles(session: Session) -> Properties:
 
 
 def of_database(session: Session, database: str) -> Properties:
-    """Return the properties of a database, with the settings and privileges that roles have in it."""
+    """Return the properties of a database, with the settings and privileges that roles have in it.
+
+    The operator's record of the guests is left out, because it describes only this server.
+    """
     rows = session.execute(DATABASE, (database,)).fetchall()
     found = {Key(Kind(kind), role, name): value for kind, role, name, value in rows if value is not None}
-    return found | _settings(session, database)
+    return found | {key: value for key, value in _settings(session, database).items() if key.name != GUESTS}
+
+
+def has_guests(session: Session, database: str) -> bool:
+    """True if an operator has created the database closed to PUBLIC."""
+    return Key(Kind.SETTING, name=GUESTS) in _settings(session, database)
 
 
 def _settings(session: Session, database: str) -> Properties:

@@ -15,8 +15,8 @@ from pgherd.cli.apply import ApplyOptions, apply
 from pgherd.cli.now import run_pending
 from pgherd.cli.operations import OperationRequest, ask
 from pgherd.cli.output import Format
-from pgherd.cli.plan import PlanOptions, facts_of, preview, show
-from pgherd.client.views.preview import Scenario, preview_cluster
+from pgherd.cli.plan import PlanOptions, preview, show
+from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import (
     NAMESPACES,
@@ -110,24 +110,6 @@ async def test_the_next_apply_is_another_change(server: Server) -> None:
         await apply(server.invocation, [file], ApplyOptions(yes=True, now=now))
         cluster = await server.kube.get(POSTGRESQLS.at("default", NAME))
         assert (MAINTENANCE_UNTIL in cluster.metadata.annotations) is now
-
-
-async def test_names_that_a_new_removal_policy_misses_are_listed(server: Server) -> None:
-    await make_cluster(server)
-    session = await _session(server)
-
-    async def notes(**spec: Any) -> list[str]:
-        result = await preview_cluster(session, NAME, "", Scenario(patch={"spec": spec}))
-        return list((await facts_of(session, result, PlanOptions()))["notes"])
-
-    disable, without = {"roles": "disable"}, {"foo_user": None}
-    assert await notes(removal=disable) == await notes(users=without) == []
-    assert await notes(removal=disable, users=without) == [
-        "spec.removal.roles does not disable the roles that this edit removes (foo_user). "
-        "Set it first, and remove them in a later edit"
-    ]
-    await server.kube.patch(POSTGRESQLS.at("default", NAME), {"spec": {"removal": disable}})
-    assert await notes(removal={"roles": "drop"}, users=without) == []
 
 
 async def test_no_password_is_shown(server: Server, capsys: pytest.CaptureFixture[str]) -> None:

@@ -295,6 +295,7 @@ def test_only_the_listed_steps_leave_the_model_unchanged() -> None:
                 unchanged.add(kind.__name__)
     assert {kind.__name__ for kind in UNOBSERVED} == {
         "AbandonTransfer",
+        "AdmitToPublicSchema",
         "EndMigration",
         "InstallHelpers",
         "RedirectSecrets",

@@ -38,6 +38,7 @@ from pgherd.kube.resources import resource_of
 from pgherd.observe.instances import instances
 from pgherd.observe.patroni_state import read_patroni_state
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.declared import with_declared
 from pgherd.plan.comparison.managed_keys import written
 from pgherd.plan.comparison.template import images, template_of, with_digest
 from pgherd.plan.comparison.template_check import candidate
@@ -322,6 +323,7 @@ def _children(previous: Context, members: Sequence[One], world: World) -> dict[s
     for manifest in manifests:
         if manifest["kind"] == "StatefulSet":
             manifest = written(_statefulset(dict(manifest), world), managed_keys(previous))
+            manifest = with_declared(Observed(KEY, None, previous.postgresql), previous, dict(manifest))
             digest, running = template_of(dict(manifest)), images(dict(manifest))
             configuration = _configuration(manifest)
         name, namespace = manifest["metadata"]["name"], manifest["metadata"].get("namespace", KEY.namespace)

@@ -190,15 +190,15 @@ async def test_missing_objects_are_named(cluster: Cluster) -> None:
 USERS = {"users": {"owner": [], "app": []}, "databases": {"shop": "owner"}}
 
 
-async def test_by_default_everything_stays(cluster: Cluster) -> None:
+async def test_with_keep_everything_stays(cluster: Cluster) -> None:
     await cluster.want(**USERS)
-    assert await cluster.want() == []
+    assert await cluster.want(removal={"roles": "keep"}) == []
     assert cluster.record == ""
 
 
 async def test_a_disabled_role_cannot_log_in(cluster: Cluster) -> None:
-    await cluster.want(**USERS, removal={"roles": "disable"})
-    assert await cluster.want(databases={"shop": "owner"}, removal={"roles": "disable"}) == ["alter role/app: NOLOGIN"]
+    await cluster.want(**USERS)
+    assert await cluster.want(databases={"shop": "owner"}) == ["alter role/app: NOLOGIN"]
     # The analyst was never in a manifest, and the owner still is.
     logins = await cluster.run("SELECT rolname::text FROM pg_roles WHERE rolcanlogin AND oid > 16383 ORDER BY 1")
     assert logins == [("analyst",), ("owner",)]
@@ -250,7 +250,7 @@ async def test_dropping_privileges_drops_no_table(cluster: Cluster) -> None:
 
 async def test_a_database_is_closed_and_opened_again(cluster: Cluster) -> None:
     removal = {"databases": "disable"}
-    await cluster.want(**USERS, removal=removal)
+    await cluster.want(**USERS)
     assert await cluster.want(users=USERS["users"], removal=removal) == [
         "disallow connections to database/shop; its data is kept"
     ]
@@ -261,10 +261,10 @@ async def test_a_database_is_closed_and_opened_again(cluster: Cluster) -> None:
 async def test_data_is_dropped_only_with_the_second_confirmation(cluster: Cluster) -> None:
     await cluster.conn.execute("CREATE DATABASE archive")
     await cluster.want(**USERS, removal={"databases": "drop"})
-    assert await cluster.want(removal={"databases": "drop"}) == [
+    assert await cluster.want(users=USERS["users"], removal={"databases": "drop"}) == [
         "drop database/shop is held back: its data is kept until spec.removal.destroyDataOf names it"
     ]
     # A user created the archive. No manifest ever named it.
     both = {"databases": "drop", "destroyDataOf": ["shop", "archive"]}
-    assert await cluster.want(removal=both) == ["drop database/shop with all its data"]
+    assert await cluster.want(users=USERS["users"], removal=both) == ["drop database/shop with all its data"]
     assert (await read_catalogs(cluster.conn, [])).databases.keys() >= {"archive", "postgres"}

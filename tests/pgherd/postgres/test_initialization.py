@@ -161,3 +161,31 @@ async def test_an_unusable_locale_creates_nothing_and_names_the_field(conn, loca
     with pytest.raises(PgherdError, match=r"To fix: .* spec\.databaseOptions\.shop"):
         await create(conn, **locale)
     assert "shop" not in (await read_catalogs(conn, ())).creations
+
+
+async def test_only_the_owner_creates_objects_in_a_database_with_guests(conn, server):
+    await conn.execute("CREATE ROLE shop_guest")
+    guests = frozenset({"shop_guest", "missing", "public"})
+    await run_sql_step(
+        conn, CreateDatabase(reason="", database="shop", owner="shop_owner", is_closed=True, guests=guests)
+    )
+    await initialize(server, TABLE)
+    rights = """
+    SELECT has_database_privilege(name, 'shop', 'CONNECT'), has_schema_privilege(name, 'public', 'CREATE')
+      FROM unnest('{shop_owner,shop_guest,public}'::name[]) name"""
+    found = await ask(server, rights)
+    await drop_database(conn, "shop")
+    await conn.execute("DROP ROLE shop_guest")
+    assert found == [(True, True), (True, False), (False, False)]
+
+
+async def test_an_interrupted_creation_leaves_no_open_database(conn):
+    """A missing owner ends the step after ``CREATE DATABASE``, as a killed operator does."""
+    step = CreateDatabase(reason="", database="shop", owner="shop_owner", guests=frozenset())
+    new = "SELECT datname = 'shop', datallowconn, has_database_privilege('public', oid, 'CONNECT') FROM pg_database"
+    new += " WHERE datname = 'shop' OR starts_with(datname, 'pgherd_new')"
+    with pytest.raises(DatabaseError, match="missing"):
+        await run_sql_step(conn, replace(step, owner="missing"))
+    assert await fetch(conn, new) == [(False, False, True)]
+    await run_sql_step(conn, step)
+    assert await fetch(conn, new) == [(True, True, False)]

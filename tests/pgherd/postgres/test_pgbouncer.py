@@ -15,6 +15,7 @@ from typing import Any
 import psycopg
 import pytest
 
+from pgherd.act import initialization
 from pgherd.act.sql import run_sql_steps
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.contents import DesiredContents
@@ -26,6 +27,7 @@ from pgherd.desired.poolers.deployment import desired_pooler_auth_secret, desire
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.secret import Secret
 from pgherd.plan.databases.databases import database_changes
+from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.pooler_lookup import lookup_changes
 from pgherd.plan.databases.roles import role_changes
 from pgherd.plan.databases.sql_steps import SqlStep
@@ -65,6 +67,9 @@ async def settle(server: Server, ctx: Context) -> None:
         steps = [*role_changes(roles, seen), *database_changes(desired_databases(ctx, roles), roles, seen)]
         assert await run_sql_steps(conn, [step for step in steps if isinstance(step, SqlStep)]) == ()
         seen = await read_catalogs(conn, roles.names)
+    if seen.awaits_initialization("foo"):
+        opening = InitializeDatabase(reason="", namespace="", database="foo", owner="app", scripts=())
+        await initialization.run(None, server.address(), opening)  # type: ignore[arg-type]
     for database in (one.name for one in seen.databases.values() if one.is_entered):
         async with connect(server.address(database), writable=True) as conn:
             await _install(conn, database, lookup, seen)

@@ -26,6 +26,7 @@ from pgherd.facts.observed import Observed
 from pgherd.observe.passwords import PasswordChecks
 from pgherd.plan.databases.creation_warnings import creation_warnings
 from pgherd.plan.databases.databases import database_changes
+from pgherd.plan.databases.guests import guest_changes
 from pgherd.plan.databases.roles import available_roles, role_changes
 from pgherd.plan.databases.schemas import schema_changes
 from pgherd.plan.databases.sql_steps import SqlStep
@@ -82,6 +83,7 @@ def planned(ctx: Context, catalogs: Catalogs) -> list[SqlStep]:
         *role_changes(roles, catalogs),
         *database_changes(desired_databases(ctx, roles), roles, catalogs),
         *schema_changes(desired_schemas(ctx), catalogs, available_roles(roles, catalogs)),
+        *guest_changes(ctx, catalogs, available_roles(roles, catalogs)),
     ]
     assert not [item for item in items if isinstance(item, Blocked)]
     return [item for item in items if isinstance(item, SqlStep)]
@@ -209,7 +211,9 @@ async def test_drift_is_repaired(server: Server, clean: Connection) -> None:
     async with connect(server.address("bar"), writable=True) as inside:
         for harm in DRIFT:
             await inside.execute(harm.encode())
-    assert sorted(await settle(server, clean, ctx)) == sorted(DRIFT.values())
+    assert sorted(await settle(server, clean, ctx)) == sorted(
+        [*DRIFT.values(), "grant CONNECT on database/bar to role/admin"]
+    )
 
 
 async def test_a_previous_owner_keeps_working(server: Server, clean: Connection) -> None:

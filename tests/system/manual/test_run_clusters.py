@@ -102,8 +102,8 @@ def test_access() -> None:
         reader.compare_status("invalid IP mask")
         reader.change(patroni={"pg_hba": rules})
 
-        reader.run("nosuperuser")
-        assert reader.sql("SELECT rolsuper OR rolcreatedb FROM pg_roles WHERE rolname = 'steward'") is False
+        reader.change(users={"steward": []})
+        reader.wait_for_sql("SELECT NOT (rolsuper OR rolcreatedb) FROM pg_roles WHERE rolname = 'steward'")
         reader.run("kind: PostgresTeam")
         reader.wait_for_sql("SELECT count(*) FROM pg_roles WHERE rolname IN ('ann', 'bob')", 2)
         assert "I am login:" in reader.run("pgherd login", typing="SELECT 'I am ' || user;\n")

@@ -72,8 +72,8 @@ class TeamsApi(OptionSection):
     enable_postgres_team_crd_superusers: bool = option(False)
     """Honour `additionalSuperuserTeams` as well."""
     enable_team_member_deprecation: bool = option(False)
-    """Rename roles of previous team members by appending `role_deletion_suffix` and revoke LOGIN; undo this when the
-    member returns.
+    """Rename roles of previous team members by appending `role_deletion_suffix`; undo this when the member returns.
+    Without it they lose LOGIN too, unless `spec.removal.roles` is `keep`.
     """
     role_deletion_suffix: str = option("_deleted", schema_default=SAME, fallback=True)
     """Suffix used for that renaming."""

@@ -1,7 +1,7 @@
 """Prepared databases, grants, and the removal of roles and databases (spec api 2.5.6, 4.5).
 
-``grants`` and ``removal`` are pgherd extensions. Without them, only prepared databases get privileges and nothing is
-revoked or dropped, as with the Zalando operator.
+``grants`` and ``removal`` are pgherd extensions. Without them, only prepared databases get privileges, removed roles
+are disabled, and nothing is dropped.
 """
 
 from __future__ import annotations
@@ -71,8 +71,8 @@ class Removal(ApiModel):
     """Policy for roles and databases that are removed from the manifest."""
 
     roles: RemovalAction | None = None
-    """`keep` (default) leaves the role unchanged. `disable` revokes LOGIN. `drop` drops the role and reassigns its
-    objects to the owner of each database. Roles created by hand are never changed.
+    """`disable` (default) revokes LOGIN and the role's other flags. `keep` leaves them. `drop` drops the role and
+    reassigns its objects to the owner of each database. Roles created by hand are never changed.
     """
     databases: RemovalAction | None = None
     """`keep` (default) leaves the database unchanged. `disable` refuses connections and keeps the data. `drop` drops

@@ -99,9 +99,29 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         r"configuration\.teams_api\.enable_team_member_deprecation",
-        "LOGIN is revoked after one response, even an empty one or a lost list; the state is lost on restart",
-        "two responses must agree; LOGIN is never revoked from most members at once, and from at most five per hour",
-        "a broken list must not lock a team out",
+        "only with this option is LOGIN revoked: after one response, even an empty one or a lost list; the state is "
+        "lost on restart",
+        "LOGIN is also revoked without it, unless spec.removal.roles is keep; two responses must agree; LOGIN is never "
+        "revoked from most members at once, and from at most five per hour",
+        "a login must end with its membership, and a broken list must not lock a team out",
+    ),
+    Difference(
+        r"spec\.users",
+        "a removed role, a removed flag and nologin change no existing role",
+        "an edit after the adoption disables the role, or revokes the flag",
+        "what the manifest gave ends when it leaves",
+    ),
+    Difference(
+        r"spec\.databases",
+        "every role can connect to a new database",
+        "a new database is closed to PUBLIC, except in an adopted cluster",
+        "one application must not reach the functions and notifications of another",
+    ),
+    Difference(
+        r"configuration\.users\.enable_password_rotation",
+        "a new login has exactly the settings of its role; the role's original password stays valid",
+        "a new login also has the settings role and pgherd.limits; the original password expires like a login",
+        "a login acts as its role and follows its limits; a rotation must end the previous password",
     ),
     Difference(
         r"spec\.usersWithSecretRotation",
@@ -119,9 +139,11 @@ BEHAVIOUR_DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         r"configuration\.users\.password_rotation_user_retention",
-        "old login roles are dropped only during a rotation; one that owns objects is kept, which is only logged",
-        "they are checked whenever the catalogs are read; their objects are first reassigned to the parent role",
-        "the retention period is enforced",
+        "old login roles are dropped only during a rotation, even the one that it has just replaced; one that owns "
+        "objects is kept, which is only logged",
+        "they are checked whenever the catalogs are read, but each stays for half an interval after the next login; "
+        "their objects are first reassigned to the parent role; one with its own privileges is disabled",
+        "the retention period is enforced, and clients have time to read the Secret again",
     ),
     Difference(
         r"spec\.patroni\.(synchronous_mode|synchronous_node_count)",

@@ -263,10 +263,17 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
-        r"spec\.(grants|removal)\b.*",
-        "not available: privileges are granted by hand, and removed roles and databases are kept forever",
+        r"spec\.grants\b.*",
+        "not available: privileges are granted by hand",
         "available, off by default",
         "privileges are declared, granted again if missing, and revoked when removed from the list",
+        {},
+    ),
+    Difference(
+        r"spec\.removal\b.*",
+        "not available: removed roles and databases are kept forever",
+        "available; by default, removed roles are disabled",
+        "what the manifest gave ends when it leaves",
         {},
     ),
     Difference(

@@ -21,7 +21,6 @@ from pgherd.client.manifests.apply import send
 from pgherd.client.refusals import explained
 from pgherd.client.session import Session
 from pgherd.client.settings import ASSUMED, UnknownSettings, defaults, of_cluster
-from pgherd.client.views.late_removal import late_removal_notes
 from pgherd.client.views.outside import NamedOrPublished, Outside, SurroundingsOrPublished, TeamsOrPublished
 from pgherd.client.views.overview import find
 from pgherd.client.views.source_objects import fill_source
@@ -110,8 +109,6 @@ class ClusterPreview:
     """The edits of the manifest, in the words that the history will use."""
     ends_protection: bool = False
     """True if the edit turns ``spec.deletionProtection`` off."""
-    notes: tuple[str, ...] = ()
-    """Notes on the edit itself. The forecast has those on its steps."""
 
     @property
     def untried(self) -> list[str]:
@@ -170,25 +167,21 @@ async def preview_cluster(
     durations = Durations(measured(entries), pauses(entries))
     ahead = forecast(result, config, now, durations)
     at_once = _at_once(ahead, partial(forecast, config=config, now=now, measured=durations), result, now)
-    edits, ends_protection, notes = await _edits(session, resource, scenario)
+    edits, ends_protection = await _edits(session, resource, scenario)
     intent = tuple(map(of_edit, edits))
-    return ClusterPreview(
-        planned, config, settings.source, ahead, blind, at_once, lacking, intent, ends_protection, notes
-    )
+    return ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking, intent, ends_protection)
 
 
-async def _edits(
-    session: Session, edited: PostgresqlResource, scenario: Scenario
-) -> tuple[tuple[Edit, ...], bool, tuple[str, ...]]:
-    """Return the scenario's edits of the stored manifest, True if they end its deletion protection, and notes."""
+async def _edits(session: Session, edited: PostgresqlResource, scenario: Scenario) -> tuple[tuple[Edit, ...], bool]:
+    """Return the scenario's edits of the stored manifest, and True if they end its deletion protection."""
     if scenario.manifest is None and scenario.patch is None:
-        return (), False, ()
+        return (), False
     spec = fields(edited.spec)
     stored = await session.kube.find(POSTGRESQLS.at(*edited.key))
     if stored is None:
-        return (creation_of(spec), *contents_of(spec)), False, ()
+        return (creation_of(spec), *contents_of(spec)), False
     before, ends_protection = fields(stored.spec), is_protected(stored) and not is_protected(edited)
-    return edits_between(before, spec), ends_protection, tuple(late_removal_notes(before, spec))
+    return edits_between(before, spec), ends_protection
 
 
 async def _resource(session: Session, name: str, scenario: Scenario) -> PostgresqlResource:

@@ -184,7 +184,7 @@ class TenantRounds:
         announce = self.reporter.announce
         visitor = Visitor(self.clients, self.reader, host, pair, address, ownership, visits, announce, deadline)
         await _together(partial(self._serve, visitor, tenant) for tenant in tenants)
-        await _together(partial(self._remove, visitor, record) for record in released)
+        await _together(partial(self._remove, visitor, record, listed[record]) for record in released)
         await self._refuse(requests, decisions)
         if offer.consent.namespaces or before:
             await self._list(host, before, [_with_error(listed[one], visits.get(one), decisions) for one in listed])
@@ -232,8 +232,8 @@ class TenantRounds:
         else:
             await self._report(tenant.request, visitor.host.with_warning(answer), tenant)
 
-    async def _remove(self, visitor: Visitor, record: TenantRecord) -> None:
-        if await visitor.remove(record) is None:
+    async def _remove(self, visitor: Visitor, record: TenantRecord, entry: ListedTenant) -> None:
+        if await visitor.remove(record, keeps_login=bool(entry.keeps_login)) is None:
             self.queue.add_after(visitor.host.offer.cluster, SOON)
 
     async def _refuse(self, requests: Iterable[DatabaseRequest], decisions: Decisions) -> None:

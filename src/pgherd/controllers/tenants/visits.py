@@ -99,9 +99,9 @@ class Visitor:
             answer = _failure(tenant.record, error)
         return self._remember(tenant.record, answer, inputs)
 
-    async def remove(self, record: TenantRecord) -> Answer | None:
+    async def remove(self, record: TenantRecord, *, keeps_login: bool) -> Answer | None:
         """Apply ``spec.removal`` to a released tenant. None means that the next round must continue."""
-        steps = tuple(removal_steps(record, self.host.offer, self.ownership))
+        steps = tuple(removal_steps(record, self.host.offer, self.ownership, keeps_login=keeps_login))
         if not steps or self.host.pause(self.reader.caches):
             self.visits.pop(record, None)
             return Answer(TenantReason.AVAILABLE)

@@ -7,11 +7,13 @@ from dataclasses import dataclass, field, replace
 from pgherd.api.manifest.database_options import DatabaseOptions, InitSql, LocaleOptions
 from pgherd.api.types import DATABASE_NAME
 from pgherd.desired.context import Context
+from pgherd.desired.databases.guests import Guests, desired_guests
 from pgherd.desired.databases.prepared import prepared_databases
 from pgherd.desired.databases.roles import DesiredRoles
 from pgherd.desired.poolers.settings import reserved
 from pgherd.errors import Fault
 from pgherd.facts.catalogs import DatabaseLocale
+from pgherd.facts.inheritance import EarlierDefault
 from pgherd.fields.suggestions import nearest
 
 _LONGEST_NAME = 63
@@ -31,10 +33,11 @@ class DesiredDatabase:
 
 @dataclass(frozen=True)
 class DesiredDatabases:
-    """The valid databases, and the errors of skipped entries."""
+    """The valid databases, and the errors of skipped entries. Without ``guests``, new ones are open to PUBLIC."""
 
     databases: tuple[DesiredDatabase, ...]
     faults: tuple[Fault, ...] = ()
+    guests: Guests | None = None
 
 
 def similar_role(name: str, roles: DesiredRoles) -> str:
@@ -72,7 +75,8 @@ def desired_databases(ctx: Context, roles: DesiredRoles) -> DesiredDatabases:
         for database in prepared_databases(ctx).databases
         if database.name not in named
     ]
-    return DesiredDatabases(tuple(_with_options(ctx, database) for database in databases), tuple(faults))
+    guests = None if ctx.inherited.keeps(EarlierDefault.OPEN_DATABASES) else desired_guests(ctx)
+    return DesiredDatabases(tuple(_with_options(ctx, database) for database in databases), tuple(faults), guests)
 
 
 def locale_of(options: LocaleOptions) -> DatabaseLocale:

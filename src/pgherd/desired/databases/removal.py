@@ -3,8 +3,9 @@
 Invariants:
 
 * Only recorded objects can be removed (:mod:`pgherd.facts.declared`), never those created by hand.
-* A typo removes nothing. An object that the manifest still mentions anywhere is kept, and nothing counts as removed
-  while a section is partly invalid.
+* A typo removes nothing. The owner of a listed database is kept, and nothing counts as removed while a section is
+  partly invalid.
+* A role that a grant or a membership still names loses its flags, including LOGIN, but is not dropped.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from pgherd.desired.per_context import per_context
 from pgherd.desired.poolers.settings import pooler_user, reserved
 
 KEEP, DISABLE, DROP = "keep", "disable", "drop"
+_DEFAULTS = {"roles": DISABLE, "databases": KEEP}
 
 
 @dataclass(frozen=True)
@@ -28,6 +30,7 @@ class Left:
     databases: frozenset[str] = frozenset()
 
 
+@per_context
 def named_roles(ctx: Context) -> frozenset[str]:
     """Every role that the manifest describes."""
     prepared = {role.name for database in prepared_databases(ctx).databases for role in roles_of(database)}
@@ -58,28 +61,37 @@ def action(ctx: Context, what: str) -> str:
     """``keep``, ``disable`` or ``drop``; ``what`` is ``roles`` or ``databases``."""
     removal = ctx.postgresql.spec.removal
     chosen: str | None = getattr(removal, what) if removal is not None else None
-    return chosen or KEEP
+    return chosen or _DEFAULTS[what]
 
 
+@per_context
+def unlisted_roles(ctx: Context) -> frozenset[str]:
+    """Return the recorded roles that nothing describes now, unless they are to be kept."""
+    if prepared_databases(ctx).faults or action(ctx, "roles") == KEEP:
+        return frozenset()
+    return ctx.declared.roles.difference(
+        named_roles(ctx),
+        reserved(ctx),
+        others_roles(ctx),
+        (ctx.postgresql.spec.databases or {}).values(),
+        (pooler_user(ctx), ctx.config.teams_api.team_admin_role),
+    )
+
+
+@per_context
 def left(ctx: Context) -> Left:
     """Return the objects that are recorded but no longer in the manifest."""
     if prepared_databases(ctx).faults:
         return Left()
     spec = ctx.postgresql.spec
     mentioned = {
-        *named_roles(ctx),
-        *reserved(ctx),
-        *others_roles(ctx),
-        *(spec.databases or {}).values(),
         *(grant.role for grant in spec.grants or ()),
         *(group for options in (spec.user_options or {}).values() for group in options.groups),
         *ctx.config.users.additional_owner_roles,
-        pooler_user(ctx),
-        ctx.config.teams_api.team_admin_role,
     }
     system = {"postgres", "template0", "template1"}
     return Left(
-        roles=ctx.declared.roles - mentioned if action(ctx, "roles") != KEEP else frozenset(),
+        roles=unlisted_roles(ctx) - mentioned,
         databases=ctx.declared.databases - named_databases(ctx) - assigned_databases(ctx) - system
         if action(ctx, "databases") != KEEP
         else frozenset(),

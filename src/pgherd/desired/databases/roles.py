@@ -1,7 +1,7 @@
 """Desired database roles (spec lifecycle 4.2, 4.3; spec api 4.4).
 
 Invariant: a desired role is additive. Flags, memberships and settings granted by others are kept. A flag is removed
-only if it is listed with the prefix ``NO``.
+only if it is listed with the prefix ``NO``, or was listed before (:mod:`pgherd.plan.comparison.role_options`).
 
 Roles come from several sources. If two have the same name, the higher origin wins, then the later definition.
 """
@@ -23,6 +23,7 @@ from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.desired.databases.teams import TEAM, members_of
 from pgherd.desired.databases.user_options import user_options
 from pgherd.desired.names import secret_name
+from pgherd.desired.per_context import per_context
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
 from pgherd.errors import Fault
 from pgherd.facts.catalogs import ROLE_FLAGS, SEARCH_PATH, path_text
@@ -35,6 +36,8 @@ LOGIN_OF = "pgherd.login_of"
 """Role setting of a login whose name a Secret has chosen: the Secret's role. Only a superuser can set it."""
 COPIED_LIMITS = "pgherd.limits"
 """Role setting of a login: the connection limit and the expiry of its role when they were last copied."""
+TAKEN_FLAGS = "pgherd.taken"
+"""Role setting of a login: the flags that it lost with its role, and gets back with it."""
 ACTS_AS = "role"
 """Setting with which each session of a login starts as another role, which then owns its new objects."""
 
@@ -95,6 +98,7 @@ class DesiredRoles:
         return frozenset({*self.roles, *groups, *others})
 
 
+@per_context
 def desired_roles(ctx: Context) -> DesiredRoles:
     """Return the desired roles. Invalid ones are skipped without affecting the others."""
     faults: list[Fault] = []
@@ -179,7 +183,7 @@ def _team_roles(ctx: Context) -> Iterator[DesiredRole]:
             origin=RoleOrigin.TEAM,
             flags=frozenset({"LOGIN", "SUPERUSER"} if member.superuser else {"LOGIN"}),
             member_of=tuple(filter(None, (options.pam_role_name, admin))),
-            settings={**options.team_api_role_configuration, **({TEAM: member.team} if deprecated else {})},
+            settings={**options.team_api_role_configuration, TEAM: member.team},
             departed_name=f"{member.name}{options.role_deletion_suffix}" if deprecated else "",
         )
 

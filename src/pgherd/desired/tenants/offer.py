@@ -13,7 +13,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import POOLER, has_authority
 from pgherd.desired.databases.pooler_lookup import DesiredLookup, desired_lookup
 from pgherd.desired.databases.prepared import ADMINISTRATOR
-from pgherd.desired.databases.removal import named_databases, named_roles
+from pgherd.desired.databases.removal import KEEP, action, named_databases, named_roles
 from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.names import ServiceRole, pooler_name, service_name
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
@@ -72,7 +72,8 @@ def default_name(request: Key) -> str:
 def offer_of(ctx: Context, authorities: str = "") -> Offer:
     """Return the cluster's offer. ``authorities`` is the file of its CA, of which only certificates are passed on.
 
-    Without ``spec.tenants``, no removal applies. A clone would otherwise close the databases that it has copied.
+    Without ``spec.tenants``, ``spec.removal`` can only keep. A clone would otherwise close the databases that it has
+    copied.
     """
     spec, teams = ctx.postgresql.spec, ctx.config.teams_api
     roles, lookup = desired_roles(ctx), desired_lookup(ctx)
@@ -81,10 +82,11 @@ def offer_of(ctx: Context, authorities: str = "") -> Offer:
     if ServiceRole.MASTER in poolers(ctx):
         services[POOLER] = pooler_name(ctx, ServiceRole.MASTER)
     certificates = "".join(f"{one}\n" for one in _CERTIFICATE.findall(authorities))
+    keeping = Removal(roles="keep") if action(ctx, "roles") == KEEP else Removal()
     return Offer(
         cluster=Key(ctx.namespace, ctx.name),
         consent=spec.tenants or Tenants(namespaces=[]),
-        removal=spec.removal if spec.removal and spec.tenants else Removal(),
+        removal=spec.removal if spec.removal and spec.tenants else keeping,
         own_roles=roles.names.union(
             named_roles(ctx), reserved(ctx), needed_later, ctx.config.users.additional_owner_roles
         ),

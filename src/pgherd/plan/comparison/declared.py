@@ -25,7 +25,7 @@ from pgherd.facts.declared import Declared, Grant, OptionKind, RoleOption
 from pgherd.facts.observed import Observed
 from pgherd.facts.schemas import Kind
 from pgherd.facts.view import View
-from pgherd.plan.comparison.user_options import options_to_record
+from pgherd.plan.comparison.role_options import options_to_record
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import DECLARED
 
@@ -91,8 +91,8 @@ def _unpacked(text: str) -> str:
 def _record(ctx: Context, catalogs: Catalogs | None) -> Declared:
     previous, gone = ctx.declared, left(ctx)
     grants = desired_grants(ctx).grants
-    databases = previous.databases | named_databases(ctx) if action(ctx, "databases") != KEEP else frozenset()
-    roles = (previous.roles - others_roles(ctx)) | named_roles(ctx) if action(ctx, "roles") != KEEP else frozenset()
+    databases = named_databases(ctx).union(previous.databases if action(ctx, "databases") != KEEP else ())
+    roles = named_roles(ctx).union(previous.roles - others_roles(ctx) if action(ctx, "roles") != KEEP else ())
     closed = previous.closed | (gone.databases if action(ctx, "databases") == DISABLE else frozenset())
     options = options_to_record(ctx, catalogs)
     if catalogs is None:

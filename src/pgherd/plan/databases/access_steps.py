@@ -1,7 +1,7 @@
 """Steps that grant and revoke privileges and remove databases. Executed by :mod:`pgherd.act.access`.
 
-These steps can take access or data away from users. Each one requires an explicit setting in the manifest, and only
-removes items that a manifest declared earlier (:mod:`pgherd.plan.comparison.declared`).
+These steps can take access or data away from users. Each one only removes items that a manifest declared earlier
+(:mod:`pgherd.plan.comparison.declared`), or that the operator has granted (:mod:`pgjobs.guests`).
 """
 
 from __future__ import annotations
@@ -12,6 +12,8 @@ from pgherd.facts.declared import ALL_TABLES
 from pgherd.facts.schemas import Kind
 from pgherd.plan.databases.sql_steps import ContentStep, RoleStep, SqlStep, database_subject, role_subject
 from pgherd.plan.steps import Impact
+
+_SHOWN = 5
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -89,6 +91,38 @@ class WholeDatabaseStep(SqlStep):
     @property
     def subject(self) -> str:
         return database_subject(self.database)
+
+
+@dataclass(frozen=True, kw_only=True)
+class AdmitGuests(WholeDatabaseStep):
+    """Grant and revoke CONNECT, and store the ``recorded`` guests. Roles that do not exist are skipped."""
+
+    granted: frozenset[str]
+    revoked: frozenset[str]
+    recorded: frozenset[str]
+
+    def describe(self) -> str:
+        changes = (("grant", "to", self.granted), ("revoke", "from", self.revoked))
+        return "; ".join(f"{verb} CONNECT on {self.subject} {to} {_listed(who)}" for verb, to, who in changes if who)
+
+
+def _listed(roles: frozenset[str]) -> str:
+    names = ", ".join(map(role_subject, sorted(roles)[:_SHOWN]))
+    return f"{names} and {len(roles) - _SHOWN} more" if len(roles) > _SHOWN else names
+
+
+@dataclass(frozen=True, kw_only=True)
+class AdmitToPublicSchema(ContentStep):
+    """Give the next owner of a database what PostgreSQL 15 gives it: CREATE on the schema ``public``, if it exists."""
+
+    owner: str
+
+    @property
+    def needs(self) -> frozenset[str]:
+        return super().needs | {role_subject(self.owner)}
+
+    def describe(self) -> str:
+        return f"grant CREATE on schema public of {self.subject} to role/{self.owner}"
 
 
 @dataclass(frozen=True, kw_only=True)

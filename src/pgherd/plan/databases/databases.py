@@ -7,8 +7,9 @@ from collections.abc import Iterator
 from pgherd.desired.databases.databases import DesiredDatabases, desired_databases, unsupported
 from pgherd.desired.databases.roles import DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.catalogs import CLOSED_PUBLIC_SCHEMA, Catalogs
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.databases.access_steps import AdmitToPublicSchema
 from pgherd.plan.databases.sql_steps import AlterDatabaseOwner, CreateDatabase
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
@@ -40,14 +41,20 @@ def database_changes(databases: DesiredDatabases, roles: DesiredRoles, catalogs:
         elif existing is None and (problem := unsupported(database.locale, catalogs.major)):
             yield Blocked(f"create database/{database.name}", f"spec.databaseOptions.{database.name}: {problem}")
         elif existing is None:
+            guests = databases.guests.of(database.name) - {database.owner} if databases.guests else None
+            # The schema public can be closed only from inside.
+            has_open_schema = guests is not None and catalogs.major < CLOSED_PUBLIC_SCHEMA
             yield CreateDatabase(
                 reason=f"it does not exist, and {database.source} names it",
                 database=database.name,
                 owner=database.owner,
                 locale=database.locale,
-                is_closed=bool(database.locale or database.init_sql or database.has_extensions),
+                is_closed=bool(database.locale or database.init_sql or database.has_extensions or has_open_schema),
+                guests=guests.difference(catalogs.tenants) if guests is not None else None,
             )
         else:
+            if existing.guests is not None and existing.is_entered and catalogs.major < CLOSED_PUBLIC_SCHEMA:
+                yield AdmitToPublicSchema(reason="it is the new owner", database=database.name, owner=database.owner)
             yield AlterDatabaseOwner(
                 reason=f"it belongs to {existing.owner}, and {database.source} says {database.owner}",
                 database=database.name,

@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime, timedelta
 
+from pgherd.desired.databases.removal import KEEP, action, named_roles
 from pgherd.desired.databases.teams import LEFT, TEAM
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.plan.cluster import Cluster
@@ -31,10 +32,12 @@ RECHECK = 310.0
 def plan_departed_users(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Disable the logins of users who are no longer in any team of this cluster."""
     catalogs, options = cluster.observed.catalogs, cluster.config.teams_api
-    if not options.enable_team_member_deprecation or not isinstance(catalogs, Catalogs):
+    is_kept = action(cluster.context, "roles") == KEEP and not options.enable_team_member_deprecation
+    if is_kept or not isinstance(catalogs, Catalogs):
         return
     members = [role for role in catalogs.roles.values() if TEAM in role.settings and "LOGIN" in role.flags]
-    leaving = [role for role in members if role.name not in cluster.roles.roles]
+    staying = named_roles(cluster.context).union(cluster.roles.roles)
+    leaving = [role for role in members if role.name not in staying]
     if not leaving:
         return
     teams = cluster.context.teams
@@ -68,7 +71,8 @@ def _few_at_a_time(
 
 
 def _retire(cluster: Cluster, catalogs: Catalogs, role: RoleFacts) -> Step:
-    previous = f"{role.name}{cluster.config.teams_api.role_deletion_suffix}"
+    options = cluster.config.teams_api
+    previous = f"{role.name}{options.role_deletion_suffix if options.enable_team_member_deprecation else ''}"
     return RetireLogin(
         reason=f"{role.name} was in team {role.settings[TEAM]}, and is no longer in any team of this cluster",
         role=role.name,

@@ -19,6 +19,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.declared import is_gone
 from pgherd.plan.databases.access_steps import GrantPrivileges, RevokePrivileges
+from pgherd.plan.databases.guests import guest_changes
 from pgherd.plan.databases.roles import available_roles
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
@@ -37,7 +38,9 @@ def plan_grants(cluster: Cluster) -> Iterator[Step | Blocked]:
     for fault in desired_grants(context).faults:
         yield Blocked(fault.path, f"{fault.problem}; {fault.fix}")
     if isinstance(catalogs, Catalogs):
-        yield from grant_changes(context, catalogs, available_roles(cluster.roles, catalogs))
+        roles = available_roles(cluster.roles, catalogs)
+        yield from guest_changes(context, catalogs, roles)
+        yield from grant_changes(context, catalogs, roles)
 
 
 def grant_changes(ctx: Context, catalogs: Catalogs, roles: frozenset[str]) -> Iterator[Step | Blocked]:

@@ -14,13 +14,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.context import Context
-from pgherd.desired.databases.removal import DISABLE, DROP, action, assigned_databases, left, named_databases
-from pgherd.desired.databases.rotation import rotated_logins
+from pgherd.desired.databases.removal import DISABLE, DROP, action, left, named_databases
+from pgherd.desired.databases.roles import desired_roles
 from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.verifiers import SCRAM
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.comparison.role_options import handed_over, logins_by_role
 from pgherd.plan.databases.access_steps import CloseDatabase, DropDatabase, DropPrivileges, OpenDatabase
-from pgherd.plan.databases.sql_steps import AlterRole, DropRole, HandOver
+from pgherd.plan.databases.earlier_logins import take_flags
+from pgherd.plan.databases.sql_steps import DropRole, HandOver
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 
@@ -44,7 +45,12 @@ def plan_removal(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def _doubts(ctx: Context) -> str:
-    """Return why it is unknown whether the configuration or a team still needs a removed role."""
+    """Return why it is unknown whether the configuration or a team still needs a removed role.
+
+    Teams delay only a drop. Their outage must not keep a login open, and a team gives a disabled one back.
+    """
+    if action(ctx, "roles") != DROP:
+        return ctx.infrastructure_roles_unread
     return "; ".join(filter(None, (ctx.infrastructure_roles_unread, *ctx.teams.doubts, ctx.teams.unconfirmed)))
 
 
@@ -66,25 +72,21 @@ def database_removal(ctx: Context, catalogs: Catalogs) -> Iterator[Step | Blocke
 
 
 def role_removal(ctx: Context, catalogs: Catalogs, *, only_disable: bool = False) -> Iterator[Step | Blocked]:
-    """Disable or drop each removed role and its rotated logins. The owner of an assigned database stays."""
-    policy, logins = action(ctx, "roles"), rotated_logins(catalogs.roles)
+    """Disable or drop each removed role and its other logins. The owner of an assigned database stays."""
+    policy, logins = action(ctx, "roles"), logins_by_role(desired_roles(ctx), catalogs)
     owned = {database.owner: name for name, database in sorted(catalogs.databases.items(), reverse=True)}
-    handed_over = {catalogs.databases[name].owner for name in assigned_databases(ctx) & catalogs.databases.keys()}
+    staying = handed_over(ctx, catalogs)
+    reason = _REASON.format(policy) if policy == DROP else "it was removed from the manifest"
     for name in sorted(left(ctx).roles):
         named = filter(None, map(catalogs.roles.get, (name, *logins.get(name, ()))))
-        leaving = (role for role in named if role.name not in handed_over)
-        family = [role for role in leaving if role.name == name or role.is_member_of(name)]
+        family = [role for role in named if role.name not in staying]
         for role in family:
-            yield from _disable(role, _REASON.format(policy))
+            if "LOGIN" in role.flags:
+                yield from take_flags(role.name, {"LOGIN"}, catalogs, reason)
             # Only their membership identifies the logins, so the role goes last.
             has_logins = role.name == name and len(family) > 1
             if policy == DROP and "LOGIN" not in role.flags and not only_disable and not has_logins:
-                yield from _drop(role, catalogs, owned.get(role.name), _REASON.format(policy))
-
-
-def _disable(role: RoleFacts, reason: str) -> Iterator[Step]:
-    if "LOGIN" in role.flags:
-        yield AlterRole(reason=reason, role=role.name, flags=("NOLOGIN",), method=SCRAM)
+                yield from _drop(role, catalogs, owned.get(role.name), reason)
 
 
 def _drop(role: RoleFacts, catalogs: Catalogs, owned: str | None, reason: str) -> Iterator[Step | Blocked]:

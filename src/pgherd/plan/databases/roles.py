@@ -3,8 +3,8 @@
 Invariant: an up-to-date role yields no step, so an idle resync writes nothing. Stored passwords are checked during
 observation (:mod:`pgherd.observe.passwords`).
 
-An attribute is removed only on request: by a flag that starts with ``NO``, or by leaving ``spec.userOptions``. All
-roles are created before the first membership is granted, so one pass is enough.
+An attribute is removed only on request: by a flag that starts with ``NO``, or by leaving the manifest. All roles
+are created before the first membership is granted, so one pass is enough.
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.unknown import LoginRefused, Unknown
 from pgherd.facts.verifiers import method_of
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.comparison.user_options import options_to_undo, role_of_login
+from pgherd.plan.comparison.role_options import options_to_undo, role_of_login
+from pgherd.plan.databases.earlier_logins import take_flags
 from pgherd.plan.databases.hashes import method_of_new_roles, method_of_role, method_without_catalogs
 from pgherd.plan.databases.login_limits import limit_changes
 from pgherd.plan.databases.passwords import outdated_pods, plan_login
@@ -77,17 +78,22 @@ def plan_roles(cluster: Cluster) -> Iterator[Step | Blocked]:
 
 
 def option_removal(ctx: Context, catalogs: Catalogs) -> Iterator[Step]:
-    """Undo the memberships and settings that have left the manifest."""
-    reason = "it was removed from spec.userOptions"
+    """Undo the flags, memberships and settings that have left the manifest."""
+    reason = "the manifest no longer gives it"
+    flags: dict[str, set[str]] = {}
     for option in options_to_undo(ctx, catalogs):
         own = role_of_login(catalogs, option.role) if option.name == ACTS_AS else ""
-        if option.kind is OptionKind.SETTING and own:
+        if option.kind is OptionKind.FLAG:
+            flags.setdefault(option.role, set()).add(option.name)
+        elif option.kind is OptionKind.SETTING and own:
             yield SetRoleSetting(reason=reason, role=option.role, setting=ACTS_AS, value=own)
         elif option.kind is OptionKind.SETTING:
             yield ResetRoleSetting(reason=reason, role=option.role, setting=option.name)
         else:
             admin = option.kind is OptionKind.ADMIN
             yield RevokeMembership(reason=reason, role=option.role, group=option.name, admin=admin)
+    for role, taken in flags.items():
+        yield from take_flags(role, taken, catalogs, reason)
 
 
 def _awaited(cluster: Cluster, catalogs: Unknown) -> str:

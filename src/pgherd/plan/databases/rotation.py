@@ -7,7 +7,8 @@ login. For an in-place rotation it has both passwords, and one of them works.
 
 No login is published before the objects of the earlier ones belong to their role
 (:mod:`pgherd.plan.databases.earlier_logins`). Previous logins are dropped after the retention period. A login with its
-own privileges is kept and reported, because privileges cannot be reassigned.
+own privileges is disabled and reported, because privileges cannot be reassigned. The role's own password expires like a
+login. The Zalando operator ends neither, so both wait for the retention after a rotation by this one.
 """
 
 from __future__ import annotations
@@ -35,16 +36,17 @@ from pgherd.desired.databases.secrets import RoleSecret, encoded, encoded_secret
 from pgherd.desired.databases.user_options import password_sources
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.verifiers import SCRAM
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.earlier_logins import earlier_login_changes
 from pgherd.plan.databases.login_limits import new_lockout
 from pgherd.plan.databases.roles import role_changes
 from pgherd.plan.databases.rotation_steps import DrawLogin, PublishLogin
-from pgherd.plan.databases.sql_steps import AlterRole, DropRole, HandOver, RoleStep
+from pgherd.plan.databases.sql_steps import AlterRole, DropPassword, DropRole, HandOver, RoleStep
 from pgherd.plan.databases.tenant_protection import held_for, sparing_tenants
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
-from pgjobs.keys import ROTATED
+from pgjobs.keys import ORIGINAL_REPLACED, ROTATED
 
 
 def plan_rotation(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -128,7 +130,7 @@ def _due(cluster: Cluster, secret: RoleSecret, credential: Credential) -> str:
     kind = rotation(cluster.context, secret)
     if kind is not Rotation.NEW_LOGIN and login_date(secret.role, credential.username):
         return f"{credential.username} is a rotated login; the role {'keeps its name' if kind else 'is not rotated'}"
-    date = _date(credential)
+    date = _time(credential.next_rotation)
     if kind is None or date is None or cluster.now < date:
         return ""
     return f"its password rotation was due at {credential.next_rotation}"
@@ -138,7 +140,7 @@ def _set_date(cluster: Cluster, secret: RoleSecret, credential: Credential) -> I
     """Set the date of the first rotation, or bring the next one forward if the interval was shortened."""
     if rotation(cluster.context, secret) is None:
         return
-    latest, date = cluster.now + interval(cluster.context), _date(credential)
+    latest, date = cluster.now + interval(cluster.context), _time(credential.next_rotation)
     if date is None or date > latest:
         yield PatchObject(
             reason=f"passwords are changed every {interval(cluster.context).days} days",
@@ -177,8 +179,12 @@ def _publish(cluster: Cluster, secret: RoleSecret, login: NextLogin) -> Step:
         NEXT_USERNAME: None,
         NEXT_PASSWORD: None,
     }
+    annotations = {ROTATED: _text(cluster.now)}
     if isinstance(live := cluster.observed.child("Secret", secret.name, secret.namespace), SecretObject):
         content |= key_changes(cluster.context, secret, live, login.username, login.password)
+    was_original = cluster.context.credentials[secret.role].username == secret.role
+    if login.username != secret.role and (was_original or _original_replaced(cluster, secret) is None):
+        annotations[ORIGINAL_REPLACED] = _text(cluster.now)
     if rotation(cluster.context, secret) is not None:
         content["nextRotation"] = encoded(_text(cluster.now + interval(cluster.context)))
     elif cluster.context.credentials[secret.role].next_rotation is not None:
@@ -188,7 +194,7 @@ def _publish(cluster: Cluster, secret: RoleSecret, login: NextLogin) -> Step:
         kind="Secret",
         namespace=secret.namespace,
         name=secret.name,
-        patch={"metadata": {"annotations": {ROTATED: _text(cluster.now)}}, "data": content},
+        patch={"metadata": {"annotations": annotations}, "data": content},
         what=f"publish the new password of login {login.username}",
         resource_version=_version(cluster, secret),
     )
@@ -209,6 +215,9 @@ def plan_expired_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
         credential = cluster.context.credentials.get(secret.role)
         if credential is None or credential.next_rotation is None:
             continue  # never rotated, so a role with a matching name is not ours
+        is_enforced = _has_expired_original(cluster, secret)
+        if is_enforced and _has_unused_password(cluster, secret, catalogs):
+            yield DropPassword(reason="it has a rotated login, and the retention period is over", role=secret.role)
         for name in logins.get(secret.role, ()):
             login, made = catalogs.roles[name], login_date(secret.role, name)
             if name in cluster.roles.roles or not login.is_member_of(secret.role):
@@ -217,7 +226,26 @@ def plan_expired_logins(cluster: Cluster) -> Iterator[Step | Blocked]:
                 reason = f"it is a previous login of role {secret.role}, which needs a certificate"
                 yield AlterRole(reason=reason, role=name, flags=("NOLOGIN",), method=cluster.roles.method)
             elif made and made < oldest and not _was_just_replaced(cluster, secret, name, logins[secret.role]):
-                yield from _drop(login, secret.role, catalogs)
+                yield from _drop(login, secret.role, catalogs, disables=is_enforced)
+
+
+def _has_expired_original(cluster: Cluster, secret: RoleSecret) -> bool:
+    """True after the retention of the role's own password, which counts as made one interval before it was replaced."""
+    ctx, replaced = cluster.context, _original_replaced(cluster, secret)
+    return replaced is not None and replaced.date() < (cluster.now - retention(ctx) + interval(ctx)).date()
+
+
+def _has_unused_password(cluster: Cluster, secret: RoleSecret, catalogs: Catalogs) -> bool:
+    """True if the role has a password of its own, although its Secret has only rotated logins."""
+    role, existing = cluster.roles.roles.get(secret.role), catalogs.roles.get(secret.role)
+    if role is None or role.password is not None or existing is None or existing.verifier is None:
+        return False
+    return login_date(secret.role, cluster.context.credentials[secret.role].username) is not None
+
+
+def _original_replaced(cluster: Cluster, secret: RoleSecret) -> datetime | None:
+    present = cluster.observed.child("Secret", secret.name, secret.namespace)
+    return _time(present.metadata.annotations.get(ORIGINAL_REPLACED)) if present is not None else None
 
 
 def _was_just_replaced(cluster: Cluster, secret: RoleSecret, login: str, logins: Iterable[str]) -> bool:
@@ -232,15 +260,16 @@ def _was_just_replaced(cluster: Cluster, secret: RoleSecret, login: str, logins:
     return drawn is not None and drawn >= recent.date()
 
 
-def _drop(login: RoleFacts, role: str, catalogs: Catalogs) -> Iterator[Step | Blocked]:
+def _drop(login: RoleFacts, role: str, catalogs: Catalogs, *, disables: bool) -> Iterator[Step | Blocked]:
     reason = f"role {role} has a newer login, and the retention period is over"
     databases = sorted(login.owns_in & catalogs.databases.keys())
     closed = [name for name in databases if not catalogs.databases[name].allows_connections]
-    if login.needed_in:
+    if disables and "LOGIN" in login.flags and (login.needed_in or closed):
+        yield AlterRole(reason=reason, role=login.name, flags=("NOLOGIN",), method=SCRAM)
+    elif login.needed_in:
         database = min(login.needed_in)
         why = f"it has its own privileges or default privileges in database {database}; revoke them with DROP OWNED"
         if "LOGIN" in login.flags:
-            # An application may still depend on it, so it is not disabled.
             why += ". Until then it can log in, unless you run ALTER ROLE … NOLOGIN"
         yield Blocked(f"drop role/{login.name}", why)
     elif closed:
@@ -250,10 +279,10 @@ def _drop(login: RoleFacts, role: str, catalogs: Catalogs) -> Iterator[Step | Bl
         yield DropRole(reason=reason, role=login.name)
 
 
-def _date(credential: Credential) -> datetime | None:
-    """Return the Secret's next rotation date; None if it is missing or invalid."""
+def _time(text: str | None) -> datetime | None:
+    """Return a time in a Secret; None if it is missing or invalid."""
     try:
-        date = datetime.fromisoformat(credential.next_rotation or "")
+        date = datetime.fromisoformat(text or "")
     except ValueError:
         return None
     return date if date.tzinfo else None

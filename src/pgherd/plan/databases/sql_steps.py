@@ -105,6 +105,18 @@ class AlterRole(RoleStep):
 
 
 @dataclass(frozen=True, kw_only=True)
+class DropPassword(RoleStep):
+    """``ALTER ROLE … PASSWORD NULL``."""
+
+    @property
+    def impact(self) -> Impact:
+        return Impact.PASSWORD
+
+    def describe(self) -> str:
+        return f"remove the original password of {self.subject}"
+
+
+@dataclass(frozen=True, kw_only=True)
 class GrantMembership(RoleStep):
     """Make ``role`` a member of ``group``; ``admin`` lets it make others members."""
 
@@ -227,7 +239,7 @@ class DropRole(RoleStep):
 class RetireLogin(RoleStep):
     """Disable a departed team member's login, and rename the role if the new name is free.
 
-    The role is kept because it may own objects. The time is stored as a role setting.
+    The role is kept because it may own objects, but is no longer a superuser. The time is stored as a role setting.
     """
 
     name: str
@@ -297,13 +309,15 @@ class DatabaseStep(SqlStep):
 
 @dataclass(frozen=True, kw_only=True)
 class CreateDatabase(DatabaseStep):
-    """``CREATE DATABASE``. If the database already exists, its owner is changed.
+    """``CREATE DATABASE``. If the database already exists, this step or the next pass changes its owner.
 
-    With ``is_closed``, the owner and clients get it later (:mod:`pgherd.plan.databases.initialization`).
+    With ``is_closed``, the owner and clients get it later (:mod:`pgherd.plan.databases.initialization`). With
+    ``guests``, only they and the owner may connect, and there is no time at which ``PUBLIC`` may.
     """
 
     locale: DatabaseLocale = field(default_factory=DatabaseLocale)
     is_closed: bool = False
+    guests: frozenset[str] | None = None
 
     @property
     def creates(self) -> str:

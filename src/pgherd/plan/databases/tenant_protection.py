@@ -12,12 +12,12 @@ from dataclasses import replace
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.ownership import TenantRecord
 from pgherd.facts.unknown import Unknown
-from pgherd.plan.databases.access_steps import DropPrivileges, PrivilegeStep
+from pgherd.plan.databases.access_steps import AdmitGuests, DropPrivileges, PrivilegeStep
 from pgherd.plan.databases.sql_steps import HandOver, InstallLookup, PublicationStep, RevokeMembership, SqlStep
 from pgherd.plan.plan import Blocked, Section
 from pgherd.plan.steps import Step
 
-_ALLOWED = (PrivilegeStep, PublicationStep, InstallLookup, RevokeMembership)
+_ALLOWED = (AdmitGuests, PrivilegeStep, PublicationStep, InstallLookup, RevokeMembership)
 _ONLY_VISITING = (HandOver, DropPrivileges)
 """These enter a database to remove the traces of another role."""
 _ROLE_FIELDS = ("role", "group", "owner", "present", "creator")

@@ -6,6 +6,7 @@ Invariants:
   owner says so. After a disaster or the deletion of the CRD, it is merely missing.
 * Nothing is released that an object holds, or may hold, through a partner (:mod:`pgherd.plan.tenants.hold`).
 * Only ``destroyDataOf`` drops data.
+* By default, a release disables the login. An update of the operator or a copy of the data disables none.
 * The login outlasts its database, because it carries the record.
 """
 
@@ -49,8 +50,16 @@ def list_tenants(
             state=state,
             message=message,
             definition=seen_under,
+            keeps_login=state is not TenantState.SERVED and _kept_login(last, offer),
         )
     return listed
+
+
+def _kept_login(last: ListedTenant | None, offer: Offer) -> bool:
+    """True for a tenant that an earlier version has released, or that a cluster without tenants has only copied."""
+    if last is None:
+        return not offer.consent.namespaces
+    return last.state == TenantState.RELEASED if last.keeps_login is None else last.keeps_login
 
 
 def held_records(offer: Offer, pair: Pair, ownership: Ownership, recorded: RecordedObjects) -> frozenset[TenantRecord]:
@@ -103,13 +112,17 @@ def _doubt(request: DatabaseRequest | Unknown | None, pair: Pair) -> str:
     return f"an object of this cluster's previous source may hold it. If none does: {fix}"
 
 
-def removal_steps(record: TenantRecord, offer: Offer, ownership: Ownership) -> Iterator[SqlStep]:
+def removal_steps(
+    record: TenantRecord, offer: Offer, ownership: Ownership, *, keeps_login: bool = False
+) -> Iterator[SqlStep]:
     """Yield the steps for a released tenant."""
     policy, database = offer.removal, ownership.databases.get(record.database)
     if not ownership.confirms(record):
         return
-    if policy.roles in (DISABLE, DROP) and ownership.roles[record.role].can_log_in:
-        yield AlterRole(reason=_REASON, role=record.role, flags=("NOLOGIN",), method=offer.password_method)
+    is_disabled = policy.roles in (DISABLE, DROP) if policy.roles else not keeps_login
+    if is_disabled and ownership.roles[record.role].can_log_in:
+        reason = "its tenant is released"
+        yield AlterRole(reason=reason, role=record.role, flags=("NOLOGIN",), method=offer.password_method)
     if database is None:
         if policy.roles == DROP:
             yield DropRole(reason=_REASON, role=record.role)

@@ -33,6 +33,10 @@ _SETTINGS = """
 SELECT unnest(setconfig) FROM pg_db_role_setting JOIN pg_roles ON pg_roles.oid = setrole
 WHERE rolname = %s AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
 ORDER BY setdatabase"""
+_LACKS_CONNECT = """
+SELECT datname FROM pg_database WHERE datname = current_database()
+    AND has_database_privilege(%s, oid, 'CONNECT') AND NOT has_database_privilege(%s, oid, 'CONNECT')"""
+"""A superuser needs no grant, so its members inherit none."""
 _ABANDONED = """
 SELECT rolname FROM pg_roles WHERE starts_with(rolname, %s) AND rolname ~ '_[0-9a-f]{8}$'
     AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE application_name = %s || ' ' || rolname)"""
@@ -73,6 +77,8 @@ def create(connection: Connection, user: str, settings: MigrationSettings, param
     with connection.transaction():
         creation = sql.SQL("CREATE ROLE {} LOGIN PASSWORD {} IN ROLE {}")
         connection.execute(creation.format(role, verifier, sql.Identifier(acts_as)))
+        for (database,) in connection.execute(_LACKS_CONNECT, [acts_as, user]).fetchall():
+            connection.execute(sql.SQL("GRANT CONNECT ON DATABASE {} TO {}").format(sql.Identifier(database), role))
         for name, value in {"role": acts_as, **inherited, **parameters}.items():
             values = sql.SQL(", ").join(map(sql.Literal, _split_names(value) if name in _LIST_PARAMETERS else [value]))
             connection.execute(sql.SQL("ALTER ROLE {} SET {} = {}").format(role, sql.Identifier(name), values))

@@ -13,8 +13,10 @@ import pytest
 from pgherd.api.crd import postgres_database_crd
 from pgherd.errors import NotLeading
 from pgherd.facts.key import Key
+from pgherd.facts.tenants import listed_tenants
 from pgherd.facts.unknown import Unknown
-from tests.pgherd.controllers.tenants.shared_cluster import DEFINITIONS, OBJECTS, SharedCluster, session, wipe
+from pgherd.kube.resources import POSTGRESQLS
+from tests.pgherd.controllers.tenants.shared_cluster import DEFINITIONS, KEY, OBJECTS, SharedCluster, session, wipe
 from tests.pgherd.plan.demo_context import PASSWORD
 from tests.support.host.polling import until
 from tests.support.servers.pgbouncer_server import running_pgbouncer
@@ -36,6 +38,14 @@ async def serve(shared: SharedCluster, *names: str, **spec: Any) -> None:
     for name in names:
         assert shared.answer(name) == "Available"
         shared.run(name, WRITE)
+
+
+async def write_list(shared: SharedCluster, tenants: list[Any] | None) -> None:
+    """Replace ``status.tenants``, and wait until the operator sees that."""
+    reader = shared.rounds.reader
+    await reader.kube.patch(POSTGRESQLS.at(*KEY), {"status": {"tenants": tenants}}, subresource="status")
+    stored = listed_tenants(await reader.kube.get(POSTGRESQLS.at(*KEY)))
+    await until(lambda: listed_tenants(reader.caches.get(POSTGRESQLS, *KEY)) == stored)
 
 
 async def test_each_tenant_is_refused_in_the_others_database_directly_and_pooled(shared: SharedCluster) -> None:
@@ -231,6 +241,7 @@ async def test_neither_a_deleted_crd_nor_a_clone_removes_anything(shared: Shared
     await shared.settle()
     assert shared.states() == {"wiki_main": "Missing"}
     consent = shared.spec.pop("tenants")
+    await write_list(shared, None)  # as in a clone
     await shared.settle()
     session(shared.server, user="wiki_main", password=password).close()
 
@@ -238,6 +249,29 @@ async def test_neither_a_deleted_crd_nor_a_clone_removes_anything(shared: Shared
     shared.apply(WIKI)
     await shared.settle()
     assert shared.run(WIKI, READ) == "wiki_main"
+
+
+async def test_a_release_ends_the_login_unless_an_earlier_version_has_made_it(shared: SharedCluster) -> None:
+    logins = "SELECT rolname FROM pg_roles WHERE rolcanlogin AND oid >= 16384 ORDER BY 1"
+    await serve(shared, WIKI, GIT)
+    shared.delete(WIKI)
+    listed = shared.find(POSTGRESQLS.name, str(KEY))["status"]["tenants"]
+    earlier = [{key: value for key, value in one.items() if key != "keepsLogin"} for one in listed]
+    await write_list(shared, [one | {"state": "Released"} if one["namespace"] == "wiki" else one for one in earlier])
+    await shared.settle()
+    assert shared.column(logins) == ["git_main", "wiki_main"]
+
+    consent = shared.spec.pop("tenants")
+    await shared.settle()
+    assert shared.column(logins) == ["wiki_main"]
+    shared.spec["tenants"] = consent
+    shared.apply(WIKI)
+    await shared.settle()
+    assert (shared.run(GIT, READ), shared.run(WIKI, READ)) == ("git_main", "wiki_main")
+
+    shared.delete(WIKI)
+    await shared.settle()
+    assert shared.column(logins) == ["git_main"]
 
 
 async def test_the_record_survives_a_dump(shared: SharedCluster) -> None:

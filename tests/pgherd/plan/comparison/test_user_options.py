@@ -63,7 +63,7 @@ def test_a_mistake_revokes_nothing_and_a_removal_does():
     assert world.observed.catalogs.roles["app"].is_member_of("owner")
     change(world)
     assert not world.observed.catalogs.roles["app"].member_of
-    assert not world.context.declared
+    assert {option.name for option in world.context.declared.options} == {"LOGIN"}
 
 
 @pytest.mark.parametrize(

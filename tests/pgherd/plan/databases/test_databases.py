@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from pgherd.desired.databases.databases import DesiredDatabase, DesiredDatabases, desired_databases
+from pgherd.desired.databases.guests import Guests
 from pgherd.desired.databases.roles import DesiredRole, DesiredRoles, desired_roles
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.catalogs import Catalogs, DatabaseFacts, RoleFacts
+from pgherd.facts.inheritance import EarlierDefault, Inheritance
 from pgherd.facts.secret import Secret
+from pgherd.plan.databases.access_steps import AdmitToPublicSchema
 from pgherd.plan.databases.databases import database_changes
 from pgherd.plan.databases.sql_steps import AlterDatabaseOwner, CreateDatabase
 from pgherd.plan.plan import Blocked
@@ -80,3 +85,21 @@ def test_owner_that_cannot_be_created_yet() -> None:
         Blocked("spec.databases.foo", "its owner zalando does not exist yet", read_again=True)
     ]
     assert len(list(database_changes(FOO, waiting, catalogs(roles=("zalando",))))) == 1
+
+
+def test_only_a_cluster_that_keeps_the_earlier_default_creates_open_databases() -> None:
+    new = context({"users": {"zalando": [], "foo_user": []}, "databases": {"foo": "zalando"}})
+    adopted = replace(new, inherited=Inheritance(defaults=(EarlierDefault.OPEN_DATABASES,)))
+    closed, kept = (next(database_changes(desired_databases(ctx, ROLES), ROLES, catalogs())) for ctx in (new, adopted))
+    assert isinstance(closed, CreateDatabase)
+    assert closed.guests == {"admin", "foo_user", "robot_zmon", "standby", "zalandos"}
+    assert kept == replace(closed, guests=None)
+
+
+def test_before_version_15_the_schema_public_is_closed_first_and_follows_the_owner() -> None:
+    desired, old = replace(FOO, guests=Guests()), replace(catalogs(), server_version=140000)
+    (creation,) = database_changes(desired, ROLES, old)
+    assert isinstance(creation, CreateDatabase)
+    assert creation.is_closed
+    existing = replace(old, databases={"foo": DatabaseFacts("foo", "other", guests=frozenset())})
+    assert list(map(type, database_changes(desired, ROLES, existing))) == [AdmitToPublicSchema, AlterDatabaseOwner]

@@ -29,7 +29,8 @@ def gone(spec: dict[str, Any]) -> Left:
 
 
 def test_only_previously_declared_objects_are_removed() -> None:
-    assert gone({}) == Left()
+    assert gone({}) == Left(roles=DECLARED.roles)
+    assert gone({"removal": {"roles": "keep"}}) == Left()
     assert gone(DROP) == Left(roles=DECLARED.roles, databases=DECLARED.databases)
     assert gone({**DROP, "users": {"app": []}, "preparedDatabases": {"shop": {}}}) == Left()
 

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from pgherd.desired.databases.pooler_lookup import desired_lookup
-from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts
+from pgherd.facts.catalogs import Catalogs, DatabaseFacts, Membership, RoleFacts
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.key import Key
 from pgherd.facts.metadata import OwnerReference
@@ -192,9 +192,27 @@ def test_previous_logins_are_dropped_after_the_retention_and_their_objects_stay(
 def test_a_late_rotation_keeps_the_login_that_applications_use() -> None:
     world = running(BY_LOGIN, password_rotation_user_retention=180)
     happens(world, days=91)
-    assert happens(world, days=182)[-1].startswith("publish the new password")
+    assert any(step.startswith("publish the new password") for step in happens(world, days=182))
     assert happens(world, days=44) == []
     assert happens(world, days=2) == ["drop role/app260601"]
+
+
+def test_a_login_outlasts_a_short_retention_by_two_intervals_and_the_time_to_read_the_secret() -> None:
+    """The Zalando operator doubles the interval too, but drops the login in the pass that replaces it."""
+    for days, kept_for in ((30, 20), (10, 5)):
+        world = running(BY_LOGIN, password_rotation_interval=days, password_rotation_user_retention=days)
+        has(world, previous("app260121"))  # 40 days old
+        write(world, username="app260121", nextRotation="2026-03-01T00:00:00Z")
+        assert "drop role/app260121" not in happens(world) + happens(world, days=kept_for - 1)
+        assert "drop role/app260121" in happens(world, days=2)
+
+
+def test_an_expired_login_that_cannot_be_dropped_is_disabled() -> None:
+    world = running(BY_LOGIN)
+    happens(world, days=91)
+    has(world, previous("app250101", needed_in=frozenset({"shop"})))
+    assert happens(world, days=89) == []
+    assert {"alter role/app250101: NOLOGIN", "remove the original password of role/app"} <= {*happens(world, days=2)}
 
 
 def test_a_role_that_never_rotated_has_no_previous_logins() -> None:
@@ -247,7 +265,8 @@ def give_to_tenant(world: World, role: str, database: str) -> None:
     catalogs = world.observed.catalogs
     assert isinstance(catalogs, Catalogs)
     tenants = {role: TenantRecord(Key("wiki", "main"), database, role)}
-    world.observed = replace(world.observed, catalogs=replace(catalogs, tenants=tenants))
+    databases = {**catalogs.databases, database: DatabaseFacts(database, role)}
+    world.observed = replace(world.observed, catalogs=replace(catalogs, tenants=tenants, databases=databases))
 
 
 HELD = "role owner and database shop belong to PostgresDatabase wiki/main. To fix: use another name."

@@ -87,7 +87,7 @@ def test_the_cluster_in_that_namespace_does_not_write_it_either() -> None:
         "pg-demo.reader", annotations={SECRET_CLUSTER: "other/acid-demo"}, labels={"cluster-name": "acid-demo"}
     )
     made = plan([LEADER], spec={"users": {"pg-demo.reader": []}}, was={}, options=ACROSS, had={}, extra=[theirs])
-    assert effects(made) == []
+    assert effects(made) == ["apply StatefulSet/acid-demo"]  # it records the new role
     assert lines(made, "roles")[0].startswith(f"Secret/{name} is held back: belongs to cluster other/acid-demo")
 
 

@@ -99,6 +99,7 @@ def test_a_new_member_gets_a_role_without_a_password() -> None:
         "make role/ann member of role/zalandos",
         "make role/ann member of role/admin",
         "set log_statement of role/ann to all",
+        "set pgherd.team of role/ann to acid",
     ]
     assert not [name for name in world.observed.secrets if "ann" in name]
 
@@ -119,10 +120,22 @@ def test_a_user_who_leaves_loses_the_login_and_gets_it_back() -> None:
     assert happens(world) == ["restore the name and login of role/ann (now ann_deleted)"]
 
 
-def test_without_the_option_no_login_is_disabled() -> None:
+def test_without_the_option_the_role_keeps_its_name() -> None:
     world = running("ann", "bob", "cid", **CRD)
-    joined(world, "bob")
-    assert happens(world) == []
+    joined(world, "bob", "cid")
+    assert happens(world) == ["disable the login of role/ann"]
+    joined(world, "ann", "bob", "cid")
+    assert happens(world) == ["alter role/ann: LOGIN"]
+
+
+def test_a_member_who_moves_to_an_ordinary_team_is_no_superuser_once_that_is_certain() -> None:
+    world = running(**CRD, postgres_superuser_teams=["dba"])
+    world.observed = replace(world.observed, teams=Teams(members={"dba": ("ann",)}, asks_api=True))
+    happens(world)
+    joined(world, "ann", doubts=("the Teams API does not answer for dba",))
+    assert "alter role/ann: NOSUPERUSER" not in happens(world)
+    joined(world, "ann")
+    assert "alter role/ann: NOSUPERUSER" in happens(world)
 
 
 @pytest.mark.parametrize("remaining", [(), ("ann",), ("bob", "cid")])

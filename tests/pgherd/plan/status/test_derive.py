@@ -278,7 +278,7 @@ def test_a_new_cluster_that_copies_its_data_has_not_failed() -> None:
 
 def test_many_steps_are_counted() -> None:
     message = conditions(LEADER, spec={"users": {f"r{number}": [] for number in range(100)}}, was={})["Progressing"]
-    assert message.endswith("; and 70 more steps")
+    assert message.endswith("; and 71 more steps")
 
 
 def test_the_pause_of_an_upgrade_is_no_reason_for_a_failover_or_a_resume():

@@ -49,7 +49,9 @@ from tests.pgherd.plan.worlds import LEADER, NOW, make_cluster
 from tests.pgherd.postgres.rights.judge import Login
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server
 
-_NAMES = ("role secrets", "roles", "databases", "schemas", "grants", "removal", "rotation", "expired logins")
+_NAMES = (
+    "pooler secret", "role secrets", "roles", "databases", "schemas", "grants", "removal", "rotation", "expired logins",
+)  # fmt: skip
 _CONCERNS = [concern for concern in CONCERNS if concern.name in _NAMES]
 PASSES = 15
 INTERVAL = timedelta(days=91)

@@ -50,7 +50,7 @@ async def test_no_login_is_published_before_it_can_use_the_tables(cluster: Insta
 
 async def test_a_login_that_a_release_has_locked_out_gets_its_tables(cluster: Installation) -> None:
     await rotated_by_a_release(cluster)
-    cluster.run("ALTER ROLE app NOINHERIT")
+    cluster.run("ALTER ROLE app NOINHERIT; GRANT CONNECT ON DATABASE shop TO PUBLIC")
     cluster.rotate_as_released("app")
     assert rights(cluster.server, cluster.secrets()["app"], ["shop"]) == {"shop: log in", "shop: find orders"}
     await cluster.apply(**SHOP | {"users": {"app": ["noinherit"]}})
@@ -105,16 +105,16 @@ async def test_logins_follow_the_limits_of_their_role_unless_they_have_their_own
     assert "shop: log in" in rights(cluster.server, current, ["shop"])
 
 
-async def test_a_role_that_left_with_the_policy_is_disabled_by_the_steps_of_the_manual(cluster: Installation) -> None:
+async def test_a_role_that_was_kept_is_disabled_by_the_steps_of_the_manual(cluster: Installation) -> None:
     await cluster.apply(users={"app": []}, usersWithSecretRotation=["app"])
     original = cluster.secrets()["app"]
     await cluster.rotate()
-    logins, disable = (original, cluster.secrets()["app"]), {"roles": "disable"}
-    await cluster.apply(removal=disable)
+    logins = (original, cluster.secrets()["app"])
+    await cluster.apply(removal={"roles": "keep"})
+    await cluster.apply(users={"other": []})
     assert all(rights(cluster.server, login, ["postgres"]) for login in logins)
 
-    await cluster.apply(removal=disable, users={"app": []})
-    await cluster.apply(removal=disable)
+    await cluster.apply(users={"app": ["nologin"]})
     assert not any(rights(cluster.server, login, ["postgres"]) for login in logins)
 
 

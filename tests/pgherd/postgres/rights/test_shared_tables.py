@@ -79,7 +79,10 @@ async def test_a_removed_search_path_gives_way_to_the_previous_one(cluster: Inst
     assert path().startswith('"It\'s", public')
     await cluster.apply(**SHOP)
     assert path() == 'mine, data, "$user"'
-    assert cluster.run("SELECT count(*) FROM pg_db_role_setting WHERE setconfig::text LIKE '%pgherd%'") == 0
+    assert (
+        cluster.run("SELECT count(*) FROM pg_db_role_setting WHERE setrole <> 0 AND setconfig::text LIKE '%pgherd%'")
+        == 0
+    )
 
 
 @pytest.mark.parametrize(

@@ -163,6 +163,15 @@ def test_an_abandoned_role_is_removed_and_a_missing_one_is_named(shop):
     assert shop.sql("SELECT count(*) FROM pg_roles WHERE rolname LIKE 'pgherd%'") == 0
 
 
+def test_a_migration_as_the_superuser_enters_a_closed_database(shop):
+    shop.sql("REVOKE CONNECT ON DATABASE shop FROM PUBLIC", user="postgres")
+    with contextlib.ExitStack() as stack:
+        stack.callback(shop.sql, "GRANT CONNECT ON DATABASE shop TO PUBLIC", user="postgres")
+        GuardedLogin(server_of(shop), USER, MigrationSettings(database="shop", role="postgres"), stack)
+        assert tool(shop).execute("SELECT current_user").fetchone() == ("postgres",)
+    assert shop.sql("SELECT count(*) FROM pg_roles WHERE rolname LIKE 'pgherd%'") == 0
+
+
 def test_a_guard_that_loses_its_connection_ends_the_migration(shop):
     guarding = guarded(shop)
     migration = in_background(tool(shop), "BEGIN", ALTER, FOREVER)

@@ -17,6 +17,7 @@ from pgherd_instance.jobs.transfer.ending import cleanup
 from pgherd_instance.jobs.transfer.main import compared
 from pgherd_instance.jobs.transfer.schema import definitions, restore
 from pgherd_instance.jobs.transfer.servers import fence
+from pgjobs.guests import GUESTS
 from tests.pgherd_instance.jobs.transfer.servers import (
     PASSWORD,
     Move,
@@ -245,6 +246,21 @@ def test_a_hidden_password_comes_from_the_application(service: Server, local: Se
     move.reach("switched")
     assert move.reports[-1].moved == {shop: shop}
     assert run(local, shop, "SELECT current_user", "web") == [("web",)]
+    move.reach("done", stage="confirm")
+
+
+@pytest.mark.long
+def test_a_target_that_the_operator_has_closed_admits_the_clients_of_an_open_source(
+    service: Server, local: Server, directory: Path
+) -> None:
+    shop = new_shop(service)
+    run(local, "postgres", f"CREATE DATABASE {shop}")
+    run(local, "postgres", f"REVOKE CONNECT ON DATABASE {shop} FROM PUBLIC")
+    run(local, "postgres", f"ALTER DATABASE {shop} SET {GUESTS} = '[]'")
+    move = Move.of(local, service, directory, shop)
+    move.reach("ready")
+    move.reach("switched", stage="switch")
+    assert run(local, shop, f"SELECT has_database_privilege('public', '{shop}', 'CONNECT')") == [(True,)]
     move.reach("done", stage="confirm")
 
 

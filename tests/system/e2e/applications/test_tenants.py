@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -147,7 +148,7 @@ def test_tenants_pass_a_handover_a_switchover_and_a_logical_upgrade(place: Platf
         cluster.wait_settled()
         wiki.write()
         git.write()
-        assert "spec.removal" not in place.operator.log.read_text()
+        assert not re.search("NOLOGIN|spec.removal", place.operator.log.read_text())
         written = [wiki.rows("-pooler"), git.rows("-pooler")]
         (tmp_path / "ca.crt").write_text(secret_keys(wiki.api, SECRET)["ca.crt"])
 

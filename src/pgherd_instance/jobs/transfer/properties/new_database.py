@@ -10,6 +10,7 @@ from pgherd_instance.jobs.transfer.properties.server_settings import Settings
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 from pgherd_instance.replication import limits, properties
 from pgherd_instance.replication.properties import Key, Kind, Properties
+from pgjobs.guests import GUESTS, encode_guests
 from pgjobs.transfer import PREFIX
 
 LOCALE = """
@@ -84,8 +85,22 @@ def copy_properties(link: Link, settings: Settings | None = None) -> Outcome:
     record = Ledger(
         target, target.name, ledger.decode(target.state.property_ledger.get()), target.state.property_ledger.set
     )
-    refusals |= record.apply(wanted, read(target))
+    refusals |= record.apply({**_admission(link), **wanted}, read(target))
     return Outcome(found, read(target), refusals, frozenset(record.previous))
+
+
+def _admission(link: Link) -> dict[Key, None]:
+    """Keep the source's clients able to connect, and return the properties that the target must lose for that.
+
+    A target that an operator has closed to PUBLIC opens unless the source is closed too. In the copy of such a source,
+    this cluster's operator goes on admitting its roles.
+    """
+    source, target = link.source, link.target
+    if properties.has_guests(target.session, target.name):
+        return {NO_CONNECT: None}
+    if target.server.is_local and properties.has_guests(source.session, source.name):
+        target.session.execute(properties.statement(Key(Kind.SETTING, name=GUESTS), encode_guests(()), target.name, 0))
+    return {}
 
 
 def _copy_owners(link: Link, owner: str) -> dict[Key, str]:
