@@ -73,7 +73,8 @@ async def test_every_family_follows_the_conventions_and_exposes_no_secret(world:
         secrets = world.cluster.api.list("secrets", NAMESPACE)
         assert secrets
         for secret in secrets:
-            assert base64.b64decode(secret["data"]["password"]).decode() not in seen.text
+            hidden = secret["data"].get("password") or secret["data"]["tls.key"]
+            assert base64.b64decode(hidden).decode() not in seen.text
 
 
 async def test_the_work_is_counted(world: World) -> None:
@@ -89,7 +90,7 @@ async def test_the_work_is_counted(world: World) -> None:
         seen = await operator.scrape()
         assert seen.get("pgherd_passes_total", outcome="changed")
         assert seen.get("pgherd_steps_total", step="Apply", outcome="done") == len(_applied(world))
-        made = len(world.cluster.api.list("secrets", NAMESPACE))
+        made = sum("password" in one["data"] for one in world.cluster.api.list("secrets", NAMESPACE))
         assert seen.get("pgherd_steps_total", step="CreateSecret", outcome="done") == made
         assert seen.get("pgherd_kubernetes_requests_total", method="PATCH", code="200")
         passes = sum(seen.values[name, labels] for name, labels in seen.values if name == "pgherd_passes_total")
@@ -101,7 +102,7 @@ async def test_the_work_is_counted(world: World) -> None:
         assert [value for _, value in sorted(counts)] == sorted(value for _, value in counts)
         assert max(counts)[1] == seen.get("pgherd_pass_duration_seconds_count") == passes
         assert seen.get("pgherd_cache_objects", kind="postgresql") == 1
-        assert seen.get("pgherd_cache_objects", kind="Secret") == 3
+        assert seen.get("pgherd_cache_objects", kind="Secret") == 5
 
 
 def _applied(world: World) -> list[Any]:
