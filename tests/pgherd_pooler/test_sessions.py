@@ -183,3 +183,13 @@ def test_idle_sessions_delay_neither_a_pause_nor_the_end_of_the_pod(server: Serv
                 eventually(lambda: is_closed(idle), "the pod closes its sessions")
                 assert value(busy, "SELECT 3") == 3
             assert pod.process.wait(60) == 0
+
+
+def test_the_server_learns_that_clients_wait_for_sessions(server: Server) -> None:
+    report = "SELECT count(*) FROM pg_stat_activity WHERE application_name ~ '^pgherd pooler waiting=1 .* sessions=1$'"
+    with running(server, "session", 1) as pod, ThreadPoolExecutor() as threads, pod.connect() as second:
+        with pod.connect() as first:
+            first.execute("SELECT")
+            waiting = threads.submit(value, second, "SELECT 2")
+            eventually(lambda: value(first, report), "the queue is reported")
+        assert waiting.result(60) == 2

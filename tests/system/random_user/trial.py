@@ -113,7 +113,7 @@ class Start:
             "postgresql": {"version": str(self.version), "parameters": PARAMETERS},
             "patroni": {"synchronous_mode": self.synchronous_mode},
             "enableConnectionPooler": self.pooler,
-            "connectionPooler": {"numberOfInstances": 1},
+            "connectionPooler": {"numberOfInstances": 1, "mode": "transaction"},
             "enableLogicalBackup": True,
             "logicalBackupSchedule": NEVER,
         }

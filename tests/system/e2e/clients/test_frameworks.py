@@ -34,8 +34,7 @@ CLIENTS = {
     "Flyway": lambda: with_java("WithFlyway"),
 }
 INSERT = "INSERT INTO orders DEFAULT VALUES RETURNING id"
-POOLER = {"numberOfInstances": 1, "mode": "transaction"}
-SPEC = {"numberOfInstances": 1, "connectionPooler": POOLER, "databases": {"foo": "foo_user"}}
+SPEC = {"numberOfInstances": 1, "connectionPooler": {"numberOfInstances": 1}, "databases": {"foo": "foo_user"}}
 
 
 @pytest.fixture(scope="module")
