@@ -7,4 +7,5 @@ resources:
 - crds.yaml
 - database-pods.yaml
 - operator.yaml
-# On Kubernetes 1.30 or later, also apply deletion-protection.yaml (docs/deletion.md).
+# Before Kubernetes 1.30, remove the next line (docs/deletion.md).
+- deletion-protection.yaml

@@ -252,6 +252,12 @@ rules:
   verbs:
   - get
 - apiGroups:
+  - admissionregistration.k8s.io
+  resources:
+  - validatingadmissionpolicybindings
+  verbs:
+  - list
+- apiGroups:
   - coordination.k8s.io
   resources:
   - leases

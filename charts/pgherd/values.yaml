@@ -142,7 +142,8 @@ affinity: {}
 topologySpreadConstraints: null
 
 deletionPolicies:
-  # -- Let Kubernetes refuse to delete a cluster with spec.deletionProtection, or its namespace (docs/deletion.md).
+  # -- Let Kubernetes refuse to delete a cluster with spec.deletionProtection, and the namespace of a cluster that
+  # has that field or no backup (docs/deletion.md).
   # Takes effect on Kubernetes 1.30 or later, if the chart creates cluster-wide roles.
   enabled: true
 

@@ -210,11 +210,11 @@ def files() -> dict[Path, str]:
 
 def manifests() -> dict[Path, str]:
     """Return the plain manifests. The operator's objects are separate from those that database pods need."""
-    objects = rendered()
+    objects = rendered("--kube-version", "1.29.0")
     account = "postgres-pod"
     pods = [one for one in objects if one["kind"] in KEPT_KINDS or one["metadata"]["name"] == account]
     operator = [one for one in objects if one not in pods]
-    with_policies = rendered("--api-versions", "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy")
+    with_policies = rendered("--kube-version", "1.30.0")
     head = GENERATED.format(source="charts/pgherd")
     return {
         MANIFESTS / "crds.yaml": head + _yaml(crds()),
@@ -223,7 +223,7 @@ def manifests() -> dict[Path, str]:
         + _yaml(pods),
         MANIFESTS / "operator.yaml": head + _yaml(operator),
         MANIFESTS / "deletion-protection.yaml": head
-        + "# Needs Kubernetes 1.30 or later, so kustomization.yaml does not list it.\n"
+        + "# Needs Kubernetes 1.30 or later.\n"
         + _yaml([one for one in with_policies if one not in objects]),
     }
 

@@ -37,6 +37,7 @@ SERVED = {
     "scheduling_v1": "PriorityClass",
     "apiextensions_v1": "CustomResourceDefinition",
     "certificates_v1": "CertificateSigningRequest",
+    "admissionregistration_v1": "ValidatingAdmissionPolicyBinding",
 }
 EXTRA = (
     "io.k8s.api.autoscaling.v1.Scale",

@@ -27,6 +27,7 @@ ROOT = Path(__file__).resolve().parents[2]
 KUBERNETES = ROOT / "hack/kubernetes"
 CHART = ROOT / "charts/pgherd"
 MANIFESTS = ROOT / "manifests"
+POLICIES = MANIFESTS / "deletion-protection.yaml"
 NAME = "pgherd"
 TIMEOUT = os.environ.get("INSTALL_TIMEOUT", "300s")
 ENTERED = "PGHERD_INSTALL_ENTERED"
@@ -69,9 +70,19 @@ def install(more: list[str]) -> int:
         say(warning)
     # Force conflicts, because the operator may have updated a CRD since.
     code = kubectl("apply", "--server-side", "--force-conflicts", *files)
+    if serves_policies():
+        code = code or kubectl("apply", "--server-side", "--force-conflicts", "-f", str(POLICIES))
+    else:
+        say("WARNING: before Kubernetes 1.30, nothing refuses to delete a namespace with the only copy of a database")
     # Do not force conflicts here: that would silently revert settings that a user edited.
     code = code or kubectl("apply", "--server-side", "-f", str(MANIFESTS / "operator.yaml"))
     return code or kubectl("-n", NAME, "rollout", "status", f"deployment/{NAME}", f"--timeout={TIMEOUT}")
+
+
+def serves_policies() -> bool:
+    """True if the API server has admission policies. Raises CalledProcessError if it does not answer."""
+    command = ["kubectl", "get", "--raw", "/apis/admissionregistration.k8s.io/v1"]
+    return '"ValidatingAdmissionPolicy"' in subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
 
 def other_operators() -> Iterator[str]:
@@ -108,6 +119,8 @@ def uninstall() -> int:
         stop()
     if was_applied():
         code = kubectl("delete", "--ignore-not-found", "-f", str(MANIFESTS / "operator.yaml"))
+        if serves_policies():
+            code = code or kubectl("delete", "--ignore-not-found", "-f", str(POLICIES))
     elif not found:
         raise SystemExit("uninstall: it was not installed from manifests/, and Helm is not on the path")
     else:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import logging
+import pkgutil
 import runpy
 import signal
 import sys
@@ -38,6 +39,7 @@ def _arguments(words: list[str]) -> argparse.Namespace:
     serve.add_argument("--port", type=int, default=6443, help="port of the API server")
     serve.add_argument("--kubeconfig", type=Path, help="file to write; default: HOME/kubeconfig")
     serve.add_argument("--audit-log", type=Path, help="append requests to this file in kube-apiserver's audit format")
+    serve.add_argument("--deletion-policy", help="MODULE:FUNCTION that can refuse deletions, like an admission policy")
     serve.add_argument("--test-faults", action="store_true", help="enable the fault injection endpoint")
     serve.add_argument("--test-admission", help="Python file whose mutate(api, object) acts as an admission webhook")
     serve.add_argument("--test-nodes", type=int, default=1, help="number of nodes that this machine plays")
@@ -71,6 +73,8 @@ async def serve(arguments: argparse.Namespace) -> None:
     cluster = Cluster(
         arguments.home, arguments.address, arguments.port, faults=arguments.test_faults, audit=arguments.audit_log
     )
+    if arguments.deletion_policy:
+        cluster.deletion_policy = pkgutil.resolve_name(arguments.deletion_policy)
     if arguments.test_admission:
         cluster.mutate = runpy.run_path(arguments.test_admission)["mutate"]
     if arguments.test_tls:

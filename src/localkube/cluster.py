@@ -31,7 +31,7 @@ from localkube.faults import Faults
 from localkube.registry import Registry
 from localkube.routes import Server
 from localkube.store import Store
-from localkube.verbs import Mutation, Verbs
+from localkube.verbs import DeletionPolicy, Mutation, Verbs
 
 log = logging.getLogger(__name__)
 EVENT_HOURS = 1
@@ -73,6 +73,7 @@ class Cluster:
         self.faults = Faults()
         self.node: Node | None = None
         self.mutate: Mutation | None = None
+        self.deletion_policy: DeletionPolicy | None = None
         self.tls: TlsPort | None = None
         self.runners: Sequence[Runner] = ()
         self._scripted = faults
@@ -95,7 +96,7 @@ class Cluster:
         self.home.mkdir(parents=True, exist_ok=True)
         self.accounts = Accounts.load(self.home)
         self._store = Store(self.home / "objects.sqlite")
-        self.api = Verbs(self._store, Registry(), self.mutate)
+        self.api = Verbs(self._store, Registry(), self.mutate, self.deletion_policy)
         if self.node is not None:
             allocator = self.api.allocator
             allocator.assign, allocator.release = self.node.cluster_ip, self.node.release_ip

@@ -340,6 +340,7 @@ class Server:
     async def delete(self, request: web.Request, target: Target) -> web.StreamResponse:
         sent = await body(request, defined(DELETE_OPTIONS))
         options, call = deletion(sent, target), call_of(request, target, sent)
+        self.verbs.admit_deletion(target.kind, (target.namespace, target.name))
         last, gone = self.verbs.remove(target.kind, (target.namespace, target.name), options, call)
         if not gone or target.kind.resource in RETURNS_DELETED:
             return answer(last)
@@ -354,6 +355,7 @@ class Server:
         for stored in list(self.verbs.store.page(kind.resource, target.namespace)):
             if test is None or test(stored.obj):
                 key = (stored.obj["metadata"].get("namespace", ""), stored.obj["metadata"]["name"])
+                self.verbs.admit_deletion(kind, key)
                 last, gone = self.verbs.remove(kind, key, options, call)
                 items.append(stored.copy() if gone else last)
         metadata = {"resourceVersion": str(self.verbs.store.revision)} | ({"continue": ""} if kind.crd else {})

@@ -27,6 +27,8 @@ CALL = Call(validation="Ignore")
 Names = list[str]
 Mutation = Callable[[Api, Object], None]
 """Changes an object in place before it is stored, like an admission webhook."""
+DeletionPolicy = Callable[[Api, str, Object], str]
+"""Returns why a client may not delete this object of a resource, or an empty string."""
 CLEANUP = "customresourcecleanup.apiextensions.k8s.io"
 CRDS = "customresourcedefinitions.apiextensions.k8s.io"
 FINALIZERS = {"Foreground": "foregroundDeletion", "Orphan": "orphan"}
@@ -45,9 +47,11 @@ class Deletion:
 class Verbs(ReadVerbs):
     """Implements :class:`localkube.api.Api`."""
 
-    def __init__(self, store: Store, registry: Registry, mutate: Mutation | None = None) -> None:
+    def __init__(
+        self, store: Store, registry: Registry, mutate: Mutation | None = None, policy: DeletionPolicy | None = None
+    ) -> None:
         super().__init__(store, registry)
-        self._mutate = mutate
+        self._mutate, self._policy = mutate, policy
         self.allocator = Allocator(store)
         for stored in store.page(CRDS, ""):
             registry.add_crd(stored.obj)
@@ -254,6 +258,11 @@ class Verbs(ReadVerbs):
         propagation: str = "",
     ) -> None:
         self.remove(self.kind(resource), (namespace, name), Deletion(uid, "", grace, propagation))
+
+    def admit_deletion(self, kind: Kind, key: Key) -> None:
+        """Check a client's deletion. Raises 404, and 403 if the policy refuses it."""
+        if self._policy is not None and (refusal := self._policy(self, kind.resource, self.read(kind, *key).obj)):
+            raise errors.forbidden(kind, key[1], refusal)
 
     def remove(self, kind: Kind, key: Key, options: Deletion, call: Call = CALL) -> tuple[Object, bool]:
         """The last state, and whether the object is gone already. Raises 404, and 409 for a failed precondition."""

@@ -31,6 +31,7 @@ COMMANDS = {
     "base-backup": "pgherd_instance.jobs.backup.backup_start:main",
     "catch-up-archive": "pgherd_instance.jobs.backup.catch_up:main",
     "copy-archive": "pgherd_instance.jobs.backup.copy_archive:main",
+    "record-archived-end": "pgherd_instance.jobs.backup.archived_end:main",
     "manual-backup": "pgherd_instance.jobs.backup.manual_backup:main",
     "request-backup": "pgherd_instance.jobs.backup.archive_status:request_backup",
     "clone-from-archive": "pgherd_instance.jobs.copy.clone:from_archive",

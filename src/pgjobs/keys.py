@@ -246,6 +246,12 @@ SLOT_TO_DROP = _annotation(
     _COMMAND,
     "During a switch between clusters: the standby cluster, a space, and the slot that it needs until its promotion.",
 )
+DELETION_CONFIRMED = _annotation(
+    "pgherd.io/deletion-confirmed",
+    _CLUSTER,
+    _COMMAND,
+    "The cluster's uid, after a person has confirmed that its deletion destroys its volumes and frees its name.",
+)
 CLONE_UNTIL = _annotation(
     "pgherd.io/look-until",
     _CLUSTER,
@@ -369,6 +375,12 @@ JOB_POD_ENDED = _annotation(
 LAST_LEADER_NUMBER = _annotation(
     "pgherd.io/led", _CLAIM, _OPERATOR, "The member was the last leader. The highest number of a cluster wins."
 )
+ONLY_COPY = _label(
+    "pgherd.io/only-copy",
+    _CLAIM,
+    _OPERATOR,
+    "The cluster's name, while no backup is known to have its data. The namespace cannot be deleted then.",
+)
 STARTS_ALONE = _annotation(
     "pgherd.io/asleep", _CLAIM, _OPERATOR, "This is member 0, and no member has led since, so it starts alone."
 )
@@ -426,6 +438,12 @@ WAL_END = _annotation(
     "Patroni's leader object",
     _POD,
     "The WAL position at which the last primary has shut down cleanly, in bytes. Until then, it is `unknown`.",
+)
+ARCHIVED_END = _annotation(
+    "pgherd.io/archived-end",
+    "Patroni's leader object",
+    _POD,
+    "The value of `pgherd.io/wal-end`, if the archive of a deleted cluster can restore everything up to it.",
 )
 UNKNOWN_WAL_END = "unknown"
 RECORDED_STORE = _annotation(

@@ -129,6 +129,7 @@ def restore_namespace(backup: NamespaceBackup, original: Cluster, namespace: str
 
 def give_up(cluster: Cluster) -> None:
     run(*PGHERD, "set", "-n", cluster.api.namespace, NAME, "deletionProtection=false", "--yes")
+    run(*PGHERD, "delete", "-n", cluster.api.namespace, NAME, "--yes")
     delete_namespace(cluster.api)
 
 

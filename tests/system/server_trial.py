@@ -62,7 +62,7 @@ def temporary(cluster: Cluster) -> Iterator[Cluster]:
     """Delete the cluster after a success."""
     yield cluster
     cluster.change(deletionProtection=False)
-    cluster.api.call("DELETE", cluster.path)
+    cluster.destroy()
 
 
 def backups() -> list[dict[str, Any]]:

@@ -141,7 +141,7 @@ def restored_rows(cluster: Cluster, name: str, *options: str) -> set[str]:
     copy = Cluster(cluster.api, name)
     found = eventually(lambda: rows(copy), f"{name} answers")
     say(f"{name} has {len(found)} rows")
-    cluster.api.call("DELETE", copy.path)
+    copy.destroy()
     return found
 
 

@@ -668,16 +668,22 @@ spec:
                     type: object
                     additionalProperties:
                       type: string
-                    description: Keys `when_deleted` and `when_scaled`, values `retain` or `delete`; anything but `delete`
-                      means retain. A cluster that is scaled to 0 keeps its volumes in any case.
+                    description: 'Keys `when_deleted` and `when_scaled`, values `retain` or `delete`; anything but `delete`
+                      means retain. A cluster that is scaled to 0 keeps its volumes in any case. `when_deleted: delete` also
+                      deletes the last copy.'
                   enable_secrets_deletion:
                     type: boolean
                     description: False keeps credential secrets when a cluster is deleted.
                     default: true
                   enable_persistent_volume_claim_deletion:
                     type: boolean
-                    description: False keeps PVCs when a cluster is deleted.
+                    description: False keeps PVCs when a cluster is deleted. True alone does not delete the last copy of its
+                      data.
                     default: true
+                  enable_last_copy_deletion:
+                    type: boolean
+                    description: 'Treat each deletion of a cluster like `pgherd delete`: it destroys the last copy of the
+                      data, and frees the name. The namespace of a cluster without backups can be deleted too.'
                   enable_readiness_probe:
                     type: boolean
                     description: 'Add a readiness probe to the Postgres container: HTTP GET `/readiness` port 8008, delay

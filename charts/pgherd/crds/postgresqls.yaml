@@ -336,7 +336,8 @@ spec:
                     type: boolean
                     description: '`true`: a new cluster continues the latest archive of its name and namespace. It starts
                       empty, or from `clone`, only if the store has none. `false`: this cluster replaces those archives without
-                      their data. If unset, it warns about them. Needs pgherd''s image.'
+                      their data. If unset, a new cluster waits for this choice while there are any, unless `pgherd delete`
+                      has freed its name. Needs pgherd''s image.'
                   copy:
                     type: object
                     properties:

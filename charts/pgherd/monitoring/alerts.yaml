@@ -101,6 +101,7 @@ groups:
       or (
         pgherd_cluster_condition{condition=~"BackedUp|BackupProved|Dumped"} == 0
         unless ignoring (alertname) pgherd:symptom{alertname="PostgresNotRestorable"}
+        unless ignoring (status, reason) pgherd_cluster_problem_timestamp_seconds{reason="NoArchive"}
       )
 
   - record: pgherd:symptom

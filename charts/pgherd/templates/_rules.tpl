@@ -139,6 +139,10 @@ and patch. Caching it needs list and watch.
 - apiGroups: [scheduling.k8s.io]
   resources: [priorityclasses]
   verbs: [get]
+# The status says if the admission policies that protect a cluster's namespace are missing.
+- apiGroups: [admissionregistration.k8s.io]
+  resources: [validatingadmissionpolicybindings]
+  verbs: [list]
 # To take the pods of a silent node out of their Services. The heartbeats of nodes are Leases.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]

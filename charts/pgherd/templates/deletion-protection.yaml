@@ -1,8 +1,11 @@
-{{- /* Kubernetes itself refuses these deletions, so they need no running operator. */ -}}
-{{- $isServed := .Capabilities.APIVersions.Has "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy" }}
+{{- /*
+Kubernetes itself refuses these deletions, so they need no running operator. The version decides, because helm template
+lists no APIs without --api-versions.
+*/ -}}
+{{- $isServed := semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version }}
 {{- $isEnabled := ne (toString (.Values.deletionPolicies).enabled) "false" }}
 {{- if and $isEnabled $isServed .Values.rbac.create (include "pgherd.clusterWide" .) }}
-{{- range $target, $cluster := dict "clusters" "oldObject" "namespaces" "params" }}
+{{- range $target, $subject := dict "clusters" "oldObject" "namespaces" "params" "volumes" "params" }}
 {{- $name := printf "%s-protected-%s" (include "pgherd.fullname" $) $target }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -21,20 +24,34 @@ spec:
   - name: not-the-namespace-controller
     expression: request.userInfo.username != 'system:serviceaccount:kube-system:namespace-controller'
   {{- else }}
+  {{- if eq $target "namespaces" }}
   # With Fail, no namespace could be deleted while the CRD is missing.
   failurePolicy: Ignore
   paramKind: {apiVersion: acid.zalan.do/v1, kind: postgresql}
+  {{- else }}
+  failurePolicy: Fail
+  paramKind: {apiVersion: v1, kind: PersistentVolumeClaim}
+  {{- end }}
   matchConstraints:
     resourceRules:
     - {apiGroups: [""], apiVersions: [v1], resources: [namespaces], operations: [DELETE]}
   {{- end }}
   validations:
-  - expression: "!{{ $cluster }}.?spec.?deletionProtection.orValue(false)"
+  {{- if eq $target "volumes" }}
+  - expression: has(params.metadata.deletionTimestamp)
     reason: Forbidden
     messageExpression: >-
-      'postgresql ' + request.namespace + '/' + {{ $cluster }}.metadata.name
+      'the volumes of postgresql ' + request.namespace + '/' + params.metadata.labels['pgherd.io/only-copy']
+      + ' may have the only copy of its data. To destroy it, first run: pgherd delete -n '
+      + request.namespace + ' ' + params.metadata.labels['pgherd.io/only-copy']
+  {{- else }}
+  - expression: "!{{ $subject }}.?spec.?deletionProtection.orValue(false)"
+    reason: Forbidden
+    messageExpression: >-
+      'postgresql ' + request.namespace + '/' + {{ $subject }}.metadata.name
       + ' has spec.deletionProtection. To delete it, first run: pgherd set -n '
-      + request.namespace + ' ' + {{ $cluster }}.metadata.name + ' deletionProtection=false'
+      + request.namespace + ' ' + {{ $subject }}.metadata.name + ' deletionProtection=false'
+  {{- end }}
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -46,6 +63,10 @@ spec:
   validationActions: [Deny]
   {{- if eq $target "namespaces" }}
   paramRef: {selector: {}, parameterNotFoundAction: Allow}
+  {{- else if eq $target "volumes" }}
+  paramRef:
+    selector: {matchExpressions: [{key: pgherd.io/only-copy, operator: Exists}]}
+    parameterNotFoundAction: Allow
   {{- end }}
 {{- end }}
 {{- end }}

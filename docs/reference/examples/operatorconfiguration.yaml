@@ -304,12 +304,17 @@ configuration:
     # `ordered_ready` starts the pods of a cluster one at a time, `parallel` all at once.
     pod_management_policy: "ordered_ready"
     # Keys `when_deleted` and `when_scaled`, values `retain` or `delete`; anything but `delete` means
-    # retain. A cluster that is scaled to 0 keeps its volumes in any case.
+    # retain. A cluster that is scaled to 0 keeps its volumes in any case. `when_deleted: delete` also
+    # deletes the last copy.
     persistent_volume_claim_retention_policy: {"when_deleted": "retain", "when_scaled": "retain"}
     # False keeps credential secrets when a cluster is deleted.
     enable_secrets_deletion: true
-    # False keeps PVCs when a cluster is deleted.
+    # False keeps PVCs when a cluster is deleted. True alone does not delete the last copy of its
+    # data.
     enable_persistent_volume_claim_deletion: true
+    # Treat each deletion of a cluster like `pgherd delete`: it destroys the last copy of the data,
+    # and frees the name. The namespace of a cluster without backups can be deleted too.
+    enable_last_copy_deletion: false
     # Add a readiness probe to the Postgres container: HTTP GET `/readiness` port 8008, delay 6 s,
     # period 10 s, timeout 5 s, success 1, failure 3.
     enable_readiness_probe: false

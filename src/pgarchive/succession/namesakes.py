@@ -59,6 +59,9 @@ class Namesakes:
                 found.append(Namesake(uid, last_sign, since, beat.sequence if beat else -1, self.origin(uid)))
         return found
 
+    def has_backup(self, uid: str) -> bool:
+        return _last_backup(self.root(uid)) is not None
+
     def running(self, archives: Iterable[Namesake]) -> list[Namesake]:
         """Return the archives whose cluster may still write."""
         now = heartbeat.store_time(self.root(self.uid))

@@ -128,7 +128,8 @@ def _is_recovering(resource: Object, content: ArchiveContent) -> bool:
     """True if a cluster with ``spec.backup.recover`` has neither a primary nor a backup of its own."""
     recovers = (resource["spec"].get("backup") or {}).get("recover")
     is_ready = conditions_of(resource).get(ConditionType.READY, {}).get("status") == "True"
-    return bool(recovers) and not (is_ready or content.backups or content.others)
+    is_asked = "waits to recover" in conditions_of(resource).get("Ready", {}).get("message", "")
+    return bool(recovers or is_asked) and not (is_ready or content.backups or content.others)
 
 
 async def _earlier_archives(session: Session, name: str, *, copy: bool = False) -> Sequence[FoundArchive] | None:

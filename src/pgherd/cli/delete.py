@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
@@ -12,6 +12,7 @@ from pgherd.api.manifest.clone import LATEST
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.polling import on_interrupt, until
+from pgherd.client.deletion import delete_confirmed, delete_kept, kept_claims, kept_objects
 from pgherd.client.objects import Object, at_path, conditions_of
 from pgherd.client.operations.requests import of_cluster
 from pgherd.client.recovery.archive import archive_location, restorable
@@ -21,27 +22,33 @@ from pgherd.client.views.members import pods_of, read_members, server_version
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
+from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.deletion_protection import refusal_for
 from pgherd.kube.client import Preconditions
-from pgherd.kube.resources import POSTGRESQLS
+from pgherd.kube.resources import POSTGRESQLS, SERVICES
 from pgherd.plan.deletion.preview import DeletionPreview, deletion_preview
 from pgherd.plan.operations import transfer
 
 GONE_WITHIN = 600.0
+ONLY_COPY_STAYS = "Volumes with the only copy of its data stay, unless an option of the operator deletes them."
 
 
 @dataclass(frozen=True)
 class DeletionOptions:
-    """Options of ``delete``."""
+    """Options of ``delete``. Without ``destroys_data``, it deletes only the resource, as kubectl does."""
 
     yes: bool = False
     wait: bool = True
     dry_run: bool = False
+    destroys_data: bool = True
 
 
 async def delete(invocation: Invocation, name: str, options: DeletionOptions) -> None:
     """Delete exactly the cluster that was shown, not a later one of the same name."""
     async with invocation.session() as session:
+        if options.destroys_data and (kept := await kept_claims(session, name)):
+            await _delete_kept(session, name, kept, options)
+            return
         resource = await find(session, name)
         if options.dry_run:
             _preview(await _outlook(session, name))
@@ -50,11 +57,14 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
             raise PgherdError(refusal)
         await _require_no_transfer(session, name)
         if not options.yes:
-            confirm(await _question(session, name), yes=False)
+            confirm(await _question(session, name, options), yes=False)
         labels = (await read_members(session, name, ask_patroni=False)).labels
         archive = await _archive(session, name, resource)
-        only = Preconditions(uid=resource["metadata"]["uid"])
-        await session.kube.delete(POSTGRESQLS.at(session.namespace, name), only)
+        if options.destroys_data:
+            await delete_confirmed(session.kube, resource)
+        else:
+            only = Preconditions(uid=resource["metadata"]["uid"])
+            await session.kube.delete(POSTGRESQLS.at(session.namespace, name), only)
         if options.wait:
             with on_interrupt(f"the deletion of {session.namespace}/{name} continues without this command"):
                 await await_end(session, resource, labels)
@@ -65,6 +75,22 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
             place = f"{copy.rstrip('/')}/spilo/{name}/{resource['metadata']['uid']}"
             fix = "To recover from either store, apply the manifest again with spec.backup.recover: true"
             output.say(f"the copy in {place} is kept too. {fix}")
+
+
+async def _delete_kept(
+    session: Session, name: str, claims: Sequence[PersistentVolumeClaim], options: DeletionOptions
+) -> None:
+    """Delete the volumes and Secrets that an earlier deletion has left."""
+    kept = await kept_objects(session, name, claims)
+    if options.dry_run:
+        for ref, _ in kept:
+            output.say(f"delete      {ref.resource.kind}/{ref.name}")
+        return
+    cluster, volumes = f"postgresql {session.namespace}/{name}", ", ".join(claim.metadata.name for claim in claims)
+    question = f"{cluster} on {session.server} is deleted already. Delete its Secrets and its data on {volumes}?"
+    confirm(question, yes=options.yes)
+    await delete_kept(session, name, claims[0].metadata.labels, kept)
+    output.say(f"the volumes and Secrets of {cluster} are deleted")
 
 
 async def _require_no_transfer(session: Session, name: str) -> None:
@@ -106,11 +132,11 @@ async def _end_of_archive(session: Session, name: str, resource: Object) -> str:
     return LATEST
 
 
-async def _question(session: Session, name: str) -> str:
+async def _question(session: Session, name: str, options: DeletionOptions) -> str:
     members = await read_members(session, name)
     cluster = f"postgresql {session.namespace}/{name} on {session.server}"
     try:
-        data = (await _outlook(session, name)).data
+        data = (await _outlook(session, name)).data if options.destroys_data else ONLY_COPY_STAYS
     except PgherdError as error:
         session.unread.add("what the operator keeps", error)
         data = "Its data will be lost, unless the operator keeps volumes."
@@ -137,7 +163,7 @@ def _preview(outlook: DeletionPreview) -> None:
 
 
 async def await_end(session: Session, cluster: Object, labels: Mapping[str, str]) -> None:
-    """Wait until the cluster and its pods are deleted.
+    """Wait until the cluster, its pods and its Service are deleted. The Service goes after the claims and Secrets.
 
     The caller passes ``labels`` because the StatefulSet that defines them is deleted before the pods.
     """
@@ -151,7 +177,12 @@ async def await_end(session: Session, cluster: Object, labels: Mapping[str, str]
         if left and (text := f"waiting for {', '.join(left)}") != last_text:
             output.note(text)
             last_text = text
-        return True if (resource is None or resource.metadata.uid != uid) and not left else None
+        if left or resource is not None:
+            return True if resource is not None and resource.metadata.uid != uid and not left else None
+        if not labels:
+            return True
+        service = await session.kube.find(SERVICES.at(session.namespace, name))
+        return True if service is None or not service.metadata.labels.items() >= labels.items() else None
 
     fix = f"Check that the operator is running; pgherd status {name} shows what it is waiting for"
     await until(gone, GONE_WITHIN, f"postgresql {name} still exists after {GONE_WITHIN:.0f} s. {fix}")

@@ -18,6 +18,7 @@ from pgherd.client.session import ReadingSession
 from pgherd.client.views.overview import describe_deletion, find
 from pgherd.columns import POSTGRESQL_COLUMNS
 from pgherd.conditions.details import details_of
+from pgherd.conditions.names import Reason
 from pgherd.conditions.problems import problems
 from pgherd.facts.rollout_slots import skip_advice
 from pgherd.kube.reader import Selection
@@ -51,6 +52,8 @@ async def show(invocation: Invocation, names: list[str], everywhere: bool, form:
         _table(headers, [_row(obj, everywhere, form) for obj in clusters], form)
         for reason, count in _waiting(clusters).items():
             output.note(f"{count} waiting: {reason}", style="yellow")
+        if names := [_subject(cluster, everywhere) for cluster in clusters if _has_no_backups(cluster)]:
+            output.note(f"no backups, so the volumes have the only copy: {', '.join(names)}", style="yellow")
         for cluster in clusters:
             _print_notes(invocation, cluster, everywhere, form)
 
@@ -69,13 +72,23 @@ def _print_notes(invocation: Invocation, cluster: dict[str, Any], everywhere: bo
     # The command line may name neither the cluster nor its namespace, but a printed command needs both.
     (replace(invocation, namespace=namespace) if everywhere else invocation).complete_printed_commands([name])
     found = problems(conditions_of(cluster).values())
-    subject = f"{namespace}/{name}" if everywhere else name
+    subject = _subject(cluster, everywhere)
     if deletion := describe_deletion(cluster):
         output.note(f"{subject}: {deletion}", style="yellow")
     elif found and _status(cluster) == "Running" and _is_narrow(form):
         output.note(f"{subject}: {found[0].get('message') or found[0]['type']}", style="yellow")
     if sentence := describe_clone(cluster):
         output.note(f"{name} {sentence}")
+
+
+def _subject(cluster: Object, everywhere: bool) -> str:
+    metadata = cluster["metadata"]
+    return f"{metadata['namespace']}/{metadata['name']}" if everywhere else str(metadata["name"])
+
+
+def _has_no_backups(cluster: Object) -> bool:
+    """True if the cluster has no archive. A temporary clone needs none."""
+    return conditions_of(cluster).get("BackedUp", {}).get("reason") == Reason.NO_ARCHIVE and not describe_clone(cluster)
 
 
 def _is_narrow(form: Format) -> bool:

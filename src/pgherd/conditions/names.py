@@ -110,6 +110,7 @@ class Reason(StrEnum):
     ARCHIVE_OFF = "ArchiveOff"
     ARCHIVE_CONFLICT = "ArchiveConflict"
     ARCHIVE_SHARED = "ArchiveShared"
+    NO_ARCHIVE = "NoArchive"
     NO_BACKUP = "NoBackup"
     BACKUP_FAILED = "BackupFailed"
     NOT_RESTORABLE = "NotRestorable"

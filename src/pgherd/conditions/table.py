@@ -256,6 +256,9 @@ CONDITIONS: Mapping[str, Description] = {
         ),
         {
             Reason.RESTORABLE: Meaning(NOTE, "the message gives the earliest point in time that can be restored"),
+            Reason.NO_ARCHIVE: Meaning(
+                NOTE, "no archive is configured, so the volumes have the only copy", "backup.md"
+            ),
             Reason.NO_BACKUP: Meaning(PASSING, "the first base backup is not finished"),
             Reason.BACKUP_FAILED: Meaning(WARNING, "the last base backup failed", names_edits=True),
             Reason.NOT_RESTORABLE: Meaning(

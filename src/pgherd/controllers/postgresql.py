@@ -61,7 +61,8 @@ from pgherd.observe.databases import Databases
 from pgherd.observe.members import Silences
 from pgherd.observe.observer import Observer
 from pgherd.observe.trials import Trials
-from pgherd.plan.deletion.tear_down import UNMANAGED
+from pgherd.plan.deletion.only_copy import keeps_data
+from pgherd.plan.deletion.tear_down import UNMANAGED, describe_kept
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.restored_secrets import original_namespace, plan_restored_secrets
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
@@ -340,6 +341,9 @@ class Controller:
         if is_protected(observed.resource):
             logger.warning("%s: %s", observed.key, UNMANAGED)
             self.reporter.tell(observed, EventMessage("Delete", UNMANAGED, "Warning"))
+        elif keeps_data(observed, self.configuration()):
+            logger.warning("%s: %s", observed.key, describe_kept(observed))
+            self.reporter.tell(observed, EventMessage("Delete", describe_kept(observed), "Warning"))
 
 
 def _asks_for_a_new_pod(change: Change) -> bool:

@@ -42,8 +42,9 @@ def child_metadata(
 
 
 def secret_metadata(ctx: Context, name: str, *, labels: dict[str, str], annotations: dict[str, str]) -> Manifest:
-    """Return the metadata of a Secret. One that outlives the cluster has no owner, or Kubernetes would delete it."""
+    """Return the metadata of a Secret. One that may outlive the cluster has no owner, or Kubernetes would delete it."""
     metadata = child_metadata(ctx, name, labels=labels, annotations=annotations)
-    if not (ctx.config.kubernetes.enable_secrets_deletion or ctx.is_temporary_clone):
+    options = ctx.config.kubernetes
+    if not ((options.enable_secrets_deletion and options.deletes_last_copy) or ctx.is_temporary_clone):
         metadata.pop("ownerReferences", None)
     return metadata

@@ -76,6 +76,7 @@ class Observed:
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     right to write may move. ``servers``: member → what its PostgreSQL has answered at that time.
     ``followers``: its standby clusters; read only for a stopped primary.
+    ``has_deletion_policies``: true if the admission policies are installed; read only for a cluster that needs them.
     ``account_role``: the IAM role of the pods' account; None if the account was not read.
     ``gates``: the pooler gates that have reported their settings.
     ``trials``: what a server has said about new parameters and access rules.
@@ -122,6 +123,7 @@ class Observed:
     gates: tuple[Gate, ...] = ()
     uncached_claims: Mapping[str, PersistentVolumeClaim] = field(default_factory=dict)
     refusals: Refusals = field(default_factory=Refusals)
+    has_deletion_policies: bool | Unknown = NOT_ASKED
 
     def refusal_of(self, child: View | None) -> str:
         """Quote why Kubernetes gives this child no pod or volume; empty if no refusal is known."""

@@ -97,6 +97,7 @@ class PatroniState:
     ``objects``: the objects that exist only to hold the state.
     ``is_complete``: false if one kind of object could not be read, so that there may be more.
     ``position``: None if no leader has published one in the present store.
+    ``is_end_archived``: the last primary has shut down, and has then found all its commits in the archive.
     """
 
     locks: tuple[Lock, ...] = ()
@@ -107,6 +108,7 @@ class PatroniState:
     objects: tuple[StateObject, ...] = ()
     is_complete: bool = True
     position: LeaderPosition | None = None
+    is_end_archived: bool = False
 
     @property
     def lock_holder(self) -> str:

@@ -17,6 +17,7 @@ from pgherd.facts.metadata import OwnerReference
 from pgherd.facts.operations import OperationStatus, PostgresOperation
 from pgherd.facts.pods import Pod
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.view import View
 from pgherd.forecast import databases
 from pgherd.forecast.members import promote_member, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created, finished_pod
@@ -349,12 +350,7 @@ def _patch(world: World, step: PatchObject) -> None:
     elif KEPT_COPIES in step.patch.get("metadata", {}).get("annotations", {}):
         _record_copies(world, step)
     elif step.kind == "PersistentVolumeClaim":
-        claim = world.observed.all_claims[step.name]
-        changed_annotations = (step.patch.get("metadata") or {}).get("annotations") or {}
-        annotations = merged(dict(claim.metadata.annotations), changed_annotations)
-        size = step.patch.get("spec", {}).get("resources", {}).get("requests", {}).get("storage", claim.spec.storage)
-        spec = {"resources": {"requests": {"storage": size}}}
-        world.put(step.kind, by_others(step.kind, step.name, step.namespace, annotations, spec=spec))
+        _patch_claim(world, step)
     elif step.kind == "ServiceAccount":
         world.observed = replace(world.observed, account_role=None)
     elif step.kind == "CertificateSigningRequest":
@@ -366,6 +362,20 @@ def _patch(world: World, step: PatchObject) -> None:
         _patch_operation(world, step)
     elif step.kind not in VIEWS:
         raise NotImplementedError(f"a patch of {step.kind}")
+
+
+def _patch_claim(world: World, step: PatchObject) -> None:
+    claim: View = (present := world.observed.all_claims[step.name])
+    changes = step.patch.get("metadata") or {}
+    labels = merged(dict(claim.metadata.labels), changes.get("labels") or {})
+    if "labels" not in changes:
+        annotations = merged(dict(claim.metadata.annotations), changes.get("annotations") or {})
+        size = step.patch.get("spec", {}).get("resources", {}).get("requests", {}).get("storage", present.spec.storage)
+        spec = {"resources": {"requests": {"storage": size}}}
+        claim = by_others(step.kind, step.name, step.namespace, annotations, spec=spec)
+    world.put(
+        step.kind, msgspec.structs.replace(claim, metadata=msgspec.structs.replace(claim.metadata, labels=labels))
+    )
 
 
 def _record_copies(world: World, step: PatchObject) -> None:

@@ -12,13 +12,16 @@ from typing import Any
 import msgspec
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.view import fields
+from pgherd.facts.view import View, fields
 from pgherd.facts.volume_kinds import WAL
 from pgherd.facts.workloads import Deployment, StatefulSet
 from pgherd.forecast.members import unapplied_decreases
 from pgherd.forecast.objects import by_others, pod
 from pgherd.forecast.world import World
 from pgherd.plan.comparison.template import images, template_of
+from pgherd.plan.deletion.only_copy import is_backed_up
+from pgherd.plan.volumes.consent import has_consent
+from pgjobs.keys import ONLY_COPY
 
 _COUNTS = ("replicas", "updated_replicas", "ready_replicas")
 
@@ -106,7 +109,16 @@ def _make_pod(world: World, statefulset: StatefulSet, ordinal: int) -> None:
             annotations = claim["metadata"].get("annotations") or {}
             # An unbound WAL claim would count as empty.
             bound = {"volumeName": name} if name == WAL.claim_name(instance.name) else {}
-            world.put(kind, by_others(kind, name, key.namespace, annotations, spec=claim["spec"] | bound))
+            made = by_others(kind, name, key.namespace, annotations, spec=claim["spec"] | bound)
+            world.put(kind, _labeled(world, made))
+
+
+def _labeled(world: World, claim: View) -> View:
+    """Give a new claim its label at once. As a step of its own, that would only lengthen the forecast."""
+    if has_consent(world.observed, world.config) or is_backed_up(world.observed):
+        return claim
+    metadata = msgspec.structs.replace(claim.metadata, labels={ONLY_COPY: world.observed.key.name})
+    return msgspec.structs.replace(claim, metadata=metadata)
 
 
 def _claim_templates(statefulset: StatefulSet) -> list[dict[str, Any]]:

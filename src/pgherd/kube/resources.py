@@ -134,6 +134,10 @@ NODES = Resource("", "v1", "nodes", "Node", shared_objects.Node, namespaced=Fals
 PRIORITY_CLASSES = Resource(
     "scheduling.k8s.io", "v1", "priorityclasses", "PriorityClass", shared_objects.PriorityClass, namespaced=False
 )
+_BINDING = "ValidatingAdmissionPolicyBinding"
+POLICY_BINDINGS = Resource(
+    "admissionregistration.k8s.io", "v1", f"{_BINDING.lower()}s", _BINDING, View, namespaced=False
+)
 LEASES = Resource("coordination.k8s.io", "v1", "leases", "Lease", shared_objects.Lease)
 EVENTS = Resource("", "v1", "events", "Event", shared_objects.Event)
 CUSTOM_RESOURCE_DEFINITIONS = Resource(

@@ -26,6 +26,7 @@ from pgherd.desired.server_certificate import server_tls
 from pgherd.desired.store_situation import store_choice
 from pgherd.errors import Forbidden, ManifestError
 from pgherd.facts.archive import archive_of
+from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.draining_nodes import draining, lost
 from pgherd.facts.extensions import have_image_volumes
 from pgherd.facts.fingerprint import Learned
@@ -64,6 +65,7 @@ from pgherd.observe.source_cluster import source_cluster
 from pgherd.observe.stale_slices import with_stale_slices
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsReader
+from pgjobs.keys import ONLY_COPY
 
 
 @dataclass(frozen=True)
@@ -155,6 +157,8 @@ class Observer:
         observed = await with_stale_slices(self.surroundings.kube, observed)
         observed = replace(observed, refusals=await read_refusals(self.surroundings.kube, observed, datetime.now(UTC)))
         observed = await self._with_budgets(await self._with_backup_key(observed), config)
+        if is_protected(resource) or any(ONLY_COPY in one.metadata.labels for one in observed.claims.values()):
+            observed = replace(observed, has_deletion_policies=await self.surroundings.has_deletion_policies())
         return await self._with_store_secrets(observed, config)
 
     async def _with_budgets(self, observed: Observed, config: OperatorConfiguration) -> Observed:

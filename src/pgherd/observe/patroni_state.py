@@ -26,7 +26,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View
 from pgherd.facts.workloads import StatefulSet
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
-from pgjobs.keys import COPY_OF, LOCK_VERSION, UNKNOWN_WAL_END, WAL_END
+from pgjobs.keys import ARCHIVED_END, COPY_OF, LOCK_VERSION, UNKNOWN_WAL_END, WAL_END
 
 if TYPE_CHECKING:  # it imports the models, which reading commands avoid
     from pgherd.facts.observed import Children
@@ -67,6 +67,7 @@ def read_patroni_state(cluster: str, children: Children, unread: Mapping[str, st
         objects=tuple(_state_object(kind, key, view) for (kind, key), view in views.items()),
         is_complete=not reasons,
         position=_position(cluster, children),
+        is_end_archived=_is_end_archived(cluster, children),
     )
 
 
@@ -93,6 +94,13 @@ def _position(cluster: str, children: Children) -> LeaderPosition | None:
     if end == UNKNOWN_WAL_END:
         return LeaderPosition(lsn, lacks_end=True)
     return LeaderPosition(lsn, is_end=end == text) if lsn else None
+
+
+def _is_end_archived(cluster: str, children: Children) -> bool:
+    """Read each store, because the StatefulSet of a deleted cluster is gone."""
+    views = filter(None, (_leader_object(cluster, resource.kind, children) for resource in RESOURCES))
+    records = (view.metadata.annotations for view in views if ARCHIVED_END in view.metadata.annotations)
+    return any(record[ARCHIVED_END] == record.get(WAL_END) for record in records)
 
 
 def _locks(

@@ -11,14 +11,22 @@ import asyncio
 from collections.abc import Iterable, Mapping
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.errors import Forbidden, PgherdError
+from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.account_role import AccountRole
 from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.deletion_protection import has_policies
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.workloads import LabelSelector
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.optional import is_served
-from pgherd.kube.resources import DISRUPTION_BUDGETS, PLUGIN_POLICIES, SECRETS, SERVICE_ACCOUNTS, resource_of
+from pgherd.kube.resources import (
+    DISRUPTION_BUDGETS,
+    PLUGIN_POLICIES,
+    POLICY_BINDINGS,
+    SECRETS,
+    SERVICE_ACCOUNTS,
+    resource_of,
+)
 
 CACHE_TTL = 1800.0
 POLICY_TTL = 60.0
@@ -35,6 +43,19 @@ class Surroundings:
         self._roles: dict[tuple[str, str, str], AccountRole] = {}
         self._budgets: dict[str, tuple[float, Mapping[str, LabelSelector] | Unknown]] = {}
         self._policies: dict[str, tuple[float, tuple[str, ...] | Unknown]] = {}
+        self._bindings: tuple[float, bool | Unknown] | None = None
+
+    async def has_deletion_policies(self) -> bool | Unknown:
+        """True if the admission policies of :mod:`pgherd.facts.deletion_protection` are installed."""
+        now = asyncio.get_running_loop().time()
+        if self._bindings is None or self._bindings[0] + POLICY_TTL <= now:
+            try:
+                self._bindings = now, has_policies(one.metadata.name for one in await self.kube.list(POLICY_BINDINGS))
+            except NotFound:
+                self._bindings = now, False
+            except Forbidden:
+                self._bindings = now, Unknown(f"the operator may not list {POLICY_BINDINGS.plural}")
+        return self._bindings[1]
 
     async def plugin_policies(self, namespace: str) -> tuple[str, ...] | Unknown:
         """Return the kinds of network plugins' policies that exist in the namespace, or for all namespaces."""

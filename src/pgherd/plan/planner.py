@@ -49,7 +49,9 @@ from pgherd.plan.databases.schemas import plan_schemas
 from pgherd.plan.databases.secrets import plan_pod_secrets, plan_pooler_secret, plan_role_secrets, plan_sidecar_users
 from pgherd.plan.databases.tenant_protection import naming_each_tenant_once, sparing_tenants
 from pgherd.plan.deletion.finalizer import plan_finalizer
+from pgherd.plan.deletion.free_name import plan_taken_name
 from pgherd.plan.deletion.kept_objects import plan_kept_objects
+from pgherd.plan.deletion.only_copy import plan_only_copy
 from pgherd.plan.deletion.temporary_clone import plan_clone_expiry
 from pgherd.plan.disturbance import Pass
 from pgherd.plan.effective.follow_up import plan_verdicts
@@ -226,6 +228,9 @@ CONCERNS = (
     Concern("finished jobs", plan_finished_jobs, independent=True),
     Concern("event streams", plan_event_streams, independent=True),
     Concern("obsolete", plan_obsolete, independent=True),
+    Concern("taken name", lambda this: plan_taken_name(this.observed)),
+    # After all other writes to claims, because it would outdate the version that their patches require.
+    Concern("only copy", lambda this: plan_only_copy(this.observed, this.context.config), independent=True),
 )
 
 

@@ -21,7 +21,7 @@ class _Explanation(NamedTuple):
 _LOGS = "look for errors in pgherd logs {cluster} {member}"
 _REBUILD = "pgherd rebuild {cluster} {member}"
 _SAVE = "save any rows that only this cluster has"
-_RECREATE = f"{_SAVE}, delete it with its volumes, and create it again"
+_RECREATE = f"{_SAVE}, delete it with pgherd delete, and create it again"
 _DISCARD = f"{_SAVE}. Then run pgherd demote {{cluster}} --follow SOURCE --force, or recreate it without its volumes"
 _NAMES = "repair the replicas, or run ALTER SYSTEM RESET synchronous_standby_names and pgherd reload {cluster}"
 _EXPLANATIONS: Mapping[str, _Explanation] = {

@@ -66,6 +66,7 @@ from pgherd.plan.pooler_warnings import pooler_warnings
 from pgherd.plan.previous_secrets import previous_secrets
 from pgherd.plan.secret_logins import without_foreign_logins
 from pgherd.plan.status.derive import StatusFacts
+from pgherd.plan.status.only_copy import policy_warnings
 from pgherd.plan.status.recovery_reports import namesake_warnings
 from pgherd.plan.steps import Wait
 from pgherd.plan.tenants.warnings import tenant_warnings
@@ -110,6 +111,7 @@ class PlannedPass:
             complaints.append(FieldWarning("CertificateNotVerified", self.observed.named.certificate))
         complaints += image_warnings(self.observed, self.context)
         complaints += namesake_warnings(self.observed)
+        complaints += policy_warnings(self.observed)
         complaints += account_role_warnings(self.observed, self.context)
         complaints += load_balancer_warnings(self.observed)
         complaints += storage_class_warnings(self.observed)

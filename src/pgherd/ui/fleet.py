@@ -125,7 +125,7 @@ def _recovery(conditions: Mapping[str, Mapping[str, Any]]) -> Recovery:
     """WAL that does not reach the archive is worse than a backup that is missing."""
     present = [conditions[kind] for kind in ("Archiving", "BackedUp") if kind in conditions]
     for condition in present:
-        if condition.get("status") == "False":
+        if condition.get("status") == "False" and condition.get("reason") != Reason.NO_ARCHIVE:
             return Recovery(NOT_SAVED, str(condition.get("message") or condition.get("reason")))
     if len(present) == 2 and all(condition.get("status") == "True" for condition in present):
         return Recovery(SAFE, str(present[1].get("message")))

@@ -123,16 +123,25 @@ def clone(environment: Environment) -> dict[str, Any]:
 
 def recovers(environment: Environment) -> bool:
     """True if a new cluster continues its predecessor's archive. A standby cluster has its source's data."""
-    has_archive = bool(wal_environment.variables(environment, OWN, ""))
-    return environment.variables.get(RECOVER) == "true" and has_archive and not standby_cluster(environment, "")
+    return environment.variables.get(RECOVER) == "true" and _may_recover(environment)
+
+
+def lacks_choice(environment: Environment) -> bool:
+    """True if the manifest does not say what becomes of a predecessor's archive."""
+    return not environment.variables.get(RECOVER) and _may_recover(environment) and not problem(environment, "")
+
+
+def _may_recover(environment: Environment) -> bool:
+    return bool(wal_environment.variables(environment, OWN, "")) and not standby_cluster(environment, "")
 
 
 def recovery(environment: Environment, selection: str) -> dict[str, Any]:
-    """Return the keys for Patroni's section ``bootstrap`` that continue the predecessor's archive."""
+    """Return the keys for Patroni's section ``bootstrap`` that continue the predecessor's archive, or ask first."""
     section = {
         "command": shlex.quote(f"{environment.paths.scripts}/recover.sh"),
         "environment": str(wal_environment.directory(environment, OWN)),
         "selection": selection,
+        **({} if recovers(environment) else {"ask": "true"}),
     }
     return {"method": "recover", "recover": section}
 

@@ -165,7 +165,7 @@ def _bootstrap(environment: Environment, machine: Machine, major: str) -> dict[s
             },
         },
     }
-    if archive_settings.recovers(environment) and not machine.has_no_predecessor:
+    if machine.awaits_choice or (archive_settings.recovers(environment) and not machine.has_no_predecessor):
         return {**section, **archive_settings.recovery(environment, machine.selection)}
     return {**section, **archive_settings.clone(environment)}
 

@@ -48,6 +48,8 @@ class Machine:
     cluster_version: str = ""
     has_no_predecessor: bool = False
     """True if the store has answered that ``spec.backup.recover`` has nothing to continue."""
+    awaits_choice: bool = False
+    """True if the cluster lacks ``spec.backup.recover``, and an archive of its name may exist."""
     selection: str = ""
     """The earlier archive of this name that ``spec.clone`` chooses, as ``UID@TIME``."""
 

@@ -72,8 +72,15 @@ def ask_the_cluster(environment: Environment, observed: Machine) -> Machine:
 
 
 def ask_the_store(environment: Environment, observed: Machine) -> Machine:
-    """Add what the archives say, if this member may have to create a cluster with ``spec.backup.recover``."""
-    if observed.data_version or observed.cluster_version or not archive_settings.recovers(environment):
+    """Add what the archives say, if this member may have to create the cluster."""
+    if observed.data_version or observed.cluster_version:
+        return observed
+    if archive_settings.lacks_choice(environment):
+        with imports.fast():
+            from pgherd_instance.supervisor import new_name
+
+        return new_name.check(environment, observed, choose_version(environment, observed)[0])
+    if not archive_settings.recovers(environment):
         return observed
     # Imported on demand: it loads the clients of the object stores.
     from pgherd_instance.jobs.copy import recover

@@ -26,6 +26,7 @@ import ctypes
 import logging
 import os
 import signal
+import sys
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -46,6 +47,8 @@ CERTIFICATE_INTERVAL = 10.0
 # Limits how long a primary outlives its deadline after the machine was suspended, which stops the kernel's timers.
 DEADLINE_INTERVAL = 1.0
 KILL_TIMEOUT = 10.0
+RECORD_TIMEOUT = 60.0
+"""Fixed, because a deletion waits. Without the record, it only keeps the volumes."""
 HUNG = -1
 """Stands for the exit status of a Patroni that the watchdog killed."""
 
@@ -55,7 +58,19 @@ def main(arguments: Sequence[str]) -> int:
     logging.basicConfig(level=logging.INFO, format=LOG_FORMAT)
     data, patroni_yml, *certificates = map(Path, arguments)
     children.load_shared()
-    return run(["pgherd_instance.patroni", str(patroni_yml)], data, certificates)
+    status = run(["pgherd_instance.patroni", str(patroni_yml)], data, certificates)
+    if status == 0 and VolumeLayout(data).archiver.exists() and not (data / "standby.signal").exists():
+        _record_archived_end()
+    return status
+
+
+def _record_archived_end() -> None:
+    # Imported on demand: only a primary that has shut down needs it.
+    import subprocess
+
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        command = [sys.executable, "-m", "pgherd_instance", "record-archived-end"]
+        subprocess.run(command, check=False, timeout=RECORD_TIMEOUT)
 
 
 def run(command: Sequence[str], data: Path, certificates: Sequence[Path]) -> int:

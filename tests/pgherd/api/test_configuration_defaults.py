@@ -60,6 +60,7 @@ def test_the_list_is_complete() -> None:
         "etcd_client_certificate_secret",
         "etcd_credentials_secret",
         "etcd_key_prefix",
+        "kubernetes.enable_last_copy_deletion",
         "kubernetes.enable_network_policies",
         "kubernetes.network_policy_clients",
         "kubernetes.network_policy_operators",
@@ -73,9 +74,9 @@ def test_the_list_is_complete() -> None:
         "logical_backup.logical_backup_format",
     }
     assert set(reference_options()) <= set(all_options())
-    assert len(all_options()) == 206
-    assert sum(option.defaults.configmap for option in all_options().values()) == 205
-    assert sum(option.defaults.crd for option in all_options().values()) == 205
+    assert len(all_options()) == 207
+    assert sum(option.defaults.configmap for option in all_options().values()) == 206
+    assert sum(option.defaults.crd for option in all_options().values()) == 206
 
 
 def test_option_states_match_the_zalando_operator() -> None:

@@ -148,7 +148,7 @@ def test_a_rolling_update_recreates_each_pod_once_and_switches_over_once() -> No
 @settings(FAST, max_examples=25)
 @given(rng=st.randoms(use_true_random=False), before=st.integers(0, 12))
 def test_deletion_at_any_time_leaves_nothing(rng: Random, before: int) -> None:
-    life = Life.begin({"enable_finalizers": True}, volume={"size": "5Gi"})
+    life = Life.begin({"enable_finalizers": True, "enable_last_copy_deletion": True}, volume={"size": "5Gi"})
     for _ in range(before):
         life.reconcile()
         for happening in rng.sample(TRANSITIONS, rng.randint(0, len(TRANSITIONS))):

@@ -67,6 +67,7 @@ def test_only_steps_delete_the_pods_and_claims_of_members() -> None:
     kinds = re.compile(r"\b(PODS|CLAIMS|STATEFUL_SETS|resource_of)\b")
     assert {name for name, text in sources.items() if deletes.search(text) and kinds.search(text)} == {
         "act/objects.py",  # steps
+        "client/deletion.py",  # the claims of a deleted cluster, after a person's confirmation
         "client/recovery/archive_pod.py",  # its own temporary pod
         "controllers/silent_nodes.py",  # pooler pods
         "controllers/spread.py",  # the operator's pods

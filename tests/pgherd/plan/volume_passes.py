@@ -51,7 +51,7 @@ def _surroundings(asked: dict[str, Any]) -> dict[str, Any]:
 
 def _effect(step: Any) -> list[Any] | None:
     match type(step).__name__, getattr(step, "kind", ""):
-        case "PatchObject", "PersistentVolumeClaim":
+        case "PatchObject", "PersistentVolumeClaim" if "annotations" in step.patch["metadata"]:
             return ["annotate", int(step.name[-1]), step.patch["metadata"]["annotations"]]
         case "Switchover", _:
             return ["promote", int(step.candidate[-1])]

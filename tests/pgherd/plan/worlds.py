@@ -48,7 +48,7 @@ from pgherd.plan.deletion.tear_down import FINALIZER
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgjobs.image_needs import Needs
-from pgjobs.keys import READS, ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
+from pgjobs.keys import ONLY_COPY, READS, ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
 from pgjobs.right_to_lead import Report
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.desired.contexts import manifest as resource_manifest
@@ -351,6 +351,10 @@ def _children(previous: Context, members: Sequence[One], world: World) -> dict[s
             found.setdefault("Pod", {})[body["metadata"]["name"]] = decoded(body)
     for manifest in world.extra:
         body = {**manifest, "metadata": {"namespace": KEY.namespace, **_identity(manifest), **manifest["metadata"]}}
+        if body["kind"] == "PersistentVolumeClaim" and not previous.config.kubernetes.deletes_last_copy:
+            # As after an earlier pass. None omits the label.
+            labels = {ONLY_COPY: KEY.name, **body["metadata"].get("labels", {})}
+            body["metadata"]["labels"] = {name: value for name, value in labels.items() if value is not None}
         place = _place(body["metadata"]["name"], body["metadata"]["namespace"])
         found.setdefault(manifest["kind"], {})[place] = decoded(body)
     return found

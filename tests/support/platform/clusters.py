@@ -22,6 +22,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd.history.ledger import Entry
 from pgherd.history.pages import history_of, load
+from pgjobs.keys import DELETION_CONFIRMED
 from tests.support.kube.api_client import Api, eventually, url_host
 
 QUICK = {"ttl": 20, "loop_wait": 2, "retry_timeout": 5}
@@ -106,6 +107,11 @@ class Cluster:
 
     def change(self, **spec: Any) -> None:
         self.api.merge(self.path, {"spec": spec})
+
+    def destroy(self) -> None:
+        """Delete the cluster with its data, whatever the operator's options are."""
+        self.annotate(DELETION_CONFIRMED, self.resource["metadata"]["uid"])
+        self.api.call("DELETE", self.path)
 
     def annotate(self, name: str, value: str | None) -> None:
         self.api.merge(self.path, {"metadata": {"annotations": {name: value}}})

@@ -217,7 +217,12 @@ class Platform(ABC):
     # --- common ground ------------------------------------------------------------------------------------------
 
     def prepare(self, configuration: Mapping[str, Any]) -> None:
-        """Create the operator's configuration. Call :func:`install_definitions` first."""
+        """Create the operator's configuration. Call :func:`install_definitions` first.
+
+        Unless it says otherwise, a deletion leaves nothing behind, so that tests can reuse names. A release lacks that
+        option, and its CRD drops it.
+        """
+        configuration = merged({"kubernetes": {"enable_last_copy_deletion": True}}, configuration)
         body = {
             "apiVersion": "acid.zalan.do/v1",
             "kind": "OperatorConfiguration",

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 import yaml
 
+from pgherd.facts.deletion_protection import has_policies
 from tests.pgherd.api.scripts import ROOT
 from tests.system.chart.servers import Audited, audited
 
@@ -22,6 +23,7 @@ DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 DEPLOYMENT = "/apis/apps/v1/namespaces/pgherd/deployments/pgherd"
 SETTINGS = "/api/v1/namespaces/pgherd/configmaps/pgherd"
 POD_ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/postgres-pod"
+BINDINGS = "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings"
 CLUSTERS = "/apis/acid.zalan.do/v1/namespaces/default/postgresqls"
 
 
@@ -93,6 +95,7 @@ def remains(script: Script) -> None:
 def test_without_helm(script: Script) -> None:
     script("install")
     assert script.get(DEPLOYMENT)["spec"]["replicas"] == 2
+    assert has_policies(one["metadata"]["name"] for one in script.get(BINDINGS)["items"])
     a_cluster(script)
     code, said = script("install", "--set", "replicaCount=3")
     assert code == 1

@@ -35,7 +35,7 @@ def test_kustomize_gives_every_object_once(kubectl_path: Path) -> None:
     done = subprocess.run([kubectl_path, "kustomize", folder], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     listed = yaml.safe_load((folder / "kustomization.yaml").read_text())["resources"]
-    unlisted = {"kustomization.yaml", "values.yaml", "deletion-protection.yaml"}
+    unlisted = {"kustomization.yaml", "values.yaml"}
     assert set(listed) == {path.name for path in folder.glob("*.yaml")} - unlisted
     written = [one for name in listed for one in yaml.load_all((folder / name).read_text(), yaml.CSafeLoader)]
     built = list(yaml.load_all(done.stdout, yaml.CSafeLoader))

@@ -78,7 +78,7 @@ POOLED = {**TWO, "enableConnectionPooler": True}
 BESIDE = {**POOLED, "connectionPooler": {"sidecar": True}}
 # A smaller value would reach the replica a minute after its primary, at each of the interruptions.
 PARAMETERS = {"version": "18", "parameters": {"max_connections": "177", "work_mem": "7MB"}}
-FINALIZERS = {"enable_finalizers": True}
+FINALIZERS = {"enable_finalizers": True, "enable_last_copy_deletion": True}
 
 SCENARIOS = {
     scenario.name: scenario

@@ -19,6 +19,7 @@ from typing import Any
 import pytest
 import yaml
 
+from pgjobs.keys import DELETION_CONFIRMED
 from tests.docs.blocks import Kind, Step, missing_lines, steps_of
 from tests.docs.pages import ROOT
 from tests.pgherd.api.scripts import program
@@ -151,7 +152,10 @@ class Reader:
         return self.shell(f"kubectl apply -f - <<'END'\n{manifest}END")
 
     def delete(self, name: str) -> None:
-        self._patch(f"postgresql {name}", {"spec": {"deletionProtection": None}})
+        """Delete a cluster with its data, even during an import."""
+        confirmation = {DELETION_CONFIRMED: self.cluster(name).resource["metadata"]["uid"]}
+        changes = {"metadata": {"annotations": confirmation}, "spec": {"deletionProtection": None}}
+        self._patch(f"postgresql {name}", changes)
         self.shell(f"kubectl delete postgresql {name}")
 
     def write(self, name: str, text: str) -> None:

@@ -189,11 +189,15 @@ class Kubernetes(OptionSection):
         {"when_deleted": "retain", "when_scaled": "retain"}, missing={}
     )
     """Keys `when_deleted` and `when_scaled`, values `retain` or `delete`; anything but `delete` means retain. A cluster
-    that is scaled to 0 keeps its volumes in any case."""
+    that is scaled to 0 keeps its volumes in any case. `when_deleted: delete` also deletes the last copy."""
     enable_secrets_deletion: bool = option(True, schema_default=SAME)
     """False keeps credential secrets when a cluster is deleted."""
     enable_persistent_volume_claim_deletion: bool = option(True, schema_default=SAME)
-    """False keeps PVCs when a cluster is deleted."""
+    """False keeps PVCs when a cluster is deleted. True alone does not delete the last copy of its data."""
+    enable_last_copy_deletion: bool = option(False)
+    """Treat each deletion of a cluster like `pgherd delete`: it destroys the last copy of the data, and frees the name.
+    The namespace of a cluster without backups can be deleted too.
+    """
     enable_readiness_probe: bool = option(False)
     """Add a readiness probe to the Postgres container: HTTP GET `/readiness` port 8008, delay 6 s, period 10 s,
     timeout 5 s, success 1, failure 3.
@@ -210,3 +214,12 @@ class Kubernetes(OptionSection):
     """Delay the deletion of a `postgresql` object with the finalizer `postgres-operator.acid.zalan.do` until its child
     objects are deleted. False removes the finalizer.
     """
+
+    @property
+    def deletes_last_copy(self) -> bool:
+        """True if an option that no default sets lets each deletion destroy the data.
+
+        ``enable_persistent_volume_claim_deletion`` cannot tell: earlier CRDs have stored their default in the objects.
+        """
+        when_deleted = (self.persistent_volume_claim_retention_policy or {}).get("when_deleted")
+        return self.enable_last_copy_deletion or when_deleted == "delete"

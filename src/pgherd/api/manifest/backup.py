@@ -126,8 +126,8 @@ class Backup(Bucket):
     """
     recover: bool | None = None
     """`true`: a new cluster continues the latest archive of its name and namespace. It starts empty, or from `clone`,
-    only if the store has none. `false`: this cluster replaces those archives without their data. If unset, it warns
-    about them. Needs pgherd's image.
+    only if the store has none. `false`: this cluster replaces those archives without their data. If unset, a new
+    cluster waits for this choice while there are any, unless `pgherd delete` has freed its name. Needs pgherd's image.
     """
     copy_: Copy | None = Field(default=None, alias="copy")
     """A second store, which gets a copy of the backups and the WAL. PostgreSQL never waits for it. `recover` reads both

@@ -121,6 +121,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"configuration\.kubernetes\.enable_last_copy_deletion",
+        "not available: each deletion of the resource deletes its volumes and Secrets",
+        "available, off by default: they stay unless a person confirms, or the archive has the last commit",
+        "a pruned manifest must not destroy the only copy of the data",
+        {},
+    ),
+    Difference(
         r"configuration\.kubernetes\.(enable_network_policies|network_policy_(clients|operators))",
         "not available: all ports of a pod are open to the network",
         "available; by default, only Patroni's port of Spilo is closed",

@@ -86,7 +86,7 @@ def delete(
     wait: Annotated[bool, typer.Option(help="Wait until the pods are deleted.")] = True,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="List the objects that would be deleted or kept.")] = False,
 ) -> None:
-    """Delete a cluster."""
+    """Delete a cluster with its data, or the volumes that it has left."""
     from pgherd.cli import delete as delete_
 
     run(delete_.delete(invocation_of(context), name, delete_.DeletionOptions(yes, wait, dry_run)))

@@ -19,7 +19,8 @@ from pgherd.cli.local.session import local_session
 from pgherd.client.waiting import attempts
 from pgherd.controllers.registration import register
 from pgherd.errors import AlreadyExists, LocalError
-from pgherd.kube.resources import NAMESPACES, OPERATOR_CONFIGURATIONS, POSTGRESQLS, Resource
+from pgherd.facts.deletion_protection import POLICIES
+from pgherd.kube.resources import NAMESPACES, OPERATOR_CONFIGURATIONS, POLICY_BINDINGS, POSTGRESQLS, Resource
 
 CLUSTER_ROLES: Resource[dict[str, Any]] = Resource(
     "rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole", dict, namespaced=False
@@ -78,8 +79,20 @@ def _objects(settings: LocalSettings) -> list[tuple[Resource[Any], Mapping[str, 
     return [
         (NAMESPACES, namespace),
         (CLUSTER_ROLES, pod_role()),
+        *((POLICY_BINDINGS.whole(), _binding(policy)) for policy in POLICIES),
         (OPERATOR_CONFIGURATIONS.whole(), configuration(settings)),
     ]
+
+
+def _binding(policy: str) -> dict[str, Any]:
+    """Tell the operator that a policy applies. :mod:`pgherd.cli.local.deletion_policies` enforces it."""
+    name = f"pgherd-protected-{policy}"
+    return {
+        "apiVersion": POLICY_BINDINGS.api_version,
+        "kind": POLICY_BINDINGS.kind,
+        "metadata": {"name": name},
+        "spec": {"policyName": name, "validationActions": ["Deny"]},
+    }
 
 
 def pod_role() -> dict[str, Any]:

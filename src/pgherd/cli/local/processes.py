@@ -36,6 +36,7 @@ def services(home: Home, settings: LocalSettings) -> list[Service]:
     """
     serve = ["--home", home.data, "--cache", home.cache, "--config", home.programs, "--kubeconfig", home.kubeconfig]
     serve += ["--network", settings.address_range, "--address", settings.address, "--port", settings.port]
+    serve += ["--deletion-policy", "pgherd.cli.local.deletion_policies:refuse_deletion"]
     server = [sys.executable, "-m", "localkube", "serve", *map(str, serve)]
     operator = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(home.kubeconfig)]
     console = [sys.executable, "-m", "pgherd.ui", "--kubeconfig", str(home.kubeconfig)]

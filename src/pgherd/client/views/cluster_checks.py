@@ -22,33 +22,30 @@ from pgherd.client.views.server_age import on_age, read_versions
 from pgherd.conditions.details import details_of
 from pgherd.errors import Forbidden, KubernetesError, NotFound, PgherdError
 from pgherd.facts import fingerprint
-from pgherd.facts.deletion_protection import is_protected
-from pgherd.facts.view import View
+from pgherd.facts.deletion_protection import has_policies, is_protected
 from pgherd.kube.optional import is_served
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import (
     CHILDREN,
+    CLAIMS,
     CONFIG_MAPS,
     CUSTOM_RESOURCE_DEFINITIONS,
     LEASES,
     OPERATOR_CONFIGURATIONS,
     OPTIONAL,
     PODS,
+    POLICY_BINDINGS,
     POSTGRES_OPERATIONS,
     POSTGRESQLS,
     SECRETS,
     STATEFUL_SETS,
     Resource,
 )
-from pgjobs.keys import APPLIED
+from pgjobs.keys import APPLIED, ONLY_COPY
 
 LISTED = 3
 """Number of missing permissions that a check names."""
 CLUSTERS_AT_ONCE = 8
-_BINDING = "ValidatingAdmissionPolicyBinding"
-POLICY_BINDINGS = Resource(
-    "admissionregistration.k8s.io", "v1", f"{_BINDING.lower()}s", _BINDING, View, namespaced=False
-)
 
 
 async def installation(session: Session) -> AsyncIterator[Check]:
@@ -180,14 +177,18 @@ async def deletion_policies(session: Session) -> list[Check]:
     title, protected, bindings = "deletion protection", "", []
     try:
         clusters = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
-        protected = ", ".join(one.metadata.name for one in clusters if is_protected(one))
+        names = {one.metadata.name for one in clusters if is_protected(one)}
+        with suppress(Forbidden):
+            claims = await session.kube.list(CLAIMS, Selection(session.namespace, ONLY_COPY))
+            names |= {claim.metadata.labels[ONLY_COPY] for claim in claims}
+        protected = ", ".join(sorted(names))
         with suppress(NotFound):
             bindings = await session.kube.list(POLICY_BINDINGS) if protected else []
     except KubernetesError as error:
         return [Check(title, CheckState.WARNING, f"unknown: {error}")] if protected else []
     if not protected:
         return []
-    if {one.metadata.name.rpartition("-protected-")[2] for one in bindings} >= {"clusters", "namespaces"}:
+    if has_policies(one.metadata.name for one in bindings):
         return [Check(title, CheckState.OK, "the admission policies are installed")]
     found = f"the admission policies are missing, so deleting the namespace destroys {protected}"
     return [Check(title, CheckState.WARNING, found, "on Kubernetes 1.30 or later, install them: see docs/deletion.md")]

@@ -22,7 +22,8 @@ from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.operation_stages import STAGES
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import EVENTS, POSTGRESQLS, SERVICES, STATEFUL_SETS
+from pgherd.kube.resources import CLAIMS, EVENTS, POSTGRESQLS, SERVICES, STATEFUL_SETS
+from pgjobs.keys import ONLY_COPY
 from pgjobs.server_versions import ServerVersion
 
 EVENTS_SHOWN = 8
@@ -116,6 +117,9 @@ async def _leftovers(session: ReadingSession, name: str) -> str:
         found = await session.kube.find(STATEFUL_SETS.at(session.namespace, name))
         if found is not None and found.metadata.ownership and not found.metadata.deleting:
             return "Its StatefulSet still exists; to manage it, apply its manifest again. "
+        if await session.kube.list(CLAIMS, Selection.with_labels(session.namespace, {ONLY_COPY: name})):
+            destroy = f"pgherd delete -n {session.namespace} {name}"
+            return f"Its volumes were kept; apply its manifest again to use them. To destroy them: {destroy}. "
     return ""
 
 

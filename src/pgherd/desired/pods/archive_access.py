@@ -29,7 +29,8 @@ class ArchiveAccess:
 
 def may_archive(ctx: Context) -> bool:
     """False if the members certainly have no archive. Raises ManifestError."""
-    is_named = any(_ARCHIVE.fullmatch(entry["name"]) for entry in postgres_environment(ctx))
+    given = (entry for entry in postgres_environment(ctx) if entry.get("value") or "valueFrom" in entry)
+    is_named = any(_ARCHIVE.fullmatch(entry["name"]) for entry in given)
     return is_named or bool(ctx.postgresql.spec.env_from)
 
 

@@ -1,4 +1,4 @@
-"""Keeps the garbage collector from the objects that an option or ``spec.deletionProtection`` keeps.
+"""Keeps the garbage collector from the objects that may outlive their cluster.
 
 An apply cannot remove their owner references. Those belong to the request that created the object, to the Zalando
 operator or to Kubernetes, and the Secret of a removed user is no longer applied at all.
@@ -17,16 +17,18 @@ from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.metadata import OwnerReference
 from pgherd.facts.observed import Observed
 from pgherd.facts.view import View
+from pgherd.plan.deletion.only_copy import keeps_data
 from pgherd.plan.deletion.tear_down import Group, groups, members_of
 from pgherd.plan.steps import PatchObject
 
 KINDS = ("PersistentVolumeClaim", "Secret")
-"""The kinds that an option can keep."""
+"""The kinds that a deletion can keep."""
 
 
 def plan_kept_objects(observed: Observed, config: OperatorConfiguration) -> Iterator[PatchObject]:
     """Remove the references to owners that are deleted together with the cluster."""
-    keeper = "spec.deletionProtection" if is_protected(observed.resource) else "the configuration"
+    keeper = "pgherd" if keeps_data(observed, config) else "the configuration"
+    keeper = "spec.deletionProtection" if is_protected(observed.resource) else keeper
     for kind, view in _surviving_objects(observed, config):
         metadata = view.metadata
         remaining = [owner for owner in metadata.owner_references if not _must_go(owner, observed)]

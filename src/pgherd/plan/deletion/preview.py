@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 
-from pgherd.api.conditions import ConditionType
+from msgspec import structs
+
+from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.conditions.problems import is_restorable
 from pgherd.facts.observed import Observed
 from pgherd.plan.deletion.tear_down import groups, members_of, protection, stays_because
 from pgherd.plan.plan import Blocked
+from pgjobs.keys import DELETION_CONFIRMED
 
 CLAIM, SECRET, ARCHIVE = "PersistentVolumeClaim", "Secret", "archive"
 NOT_OURS = "pgherd did not create it"
@@ -46,7 +49,11 @@ class DeletionPreview:
 
 
 def deletion_preview(observed: Observed, config: OperatorConfiguration, now: datetime) -> DeletionPreview:
-    """Preview the deletion. ``now`` is in UTC; delete protection may require the current date."""
+    """Preview a deletion that a person confirms. ``now`` is in UTC; delete protection may require the current date."""
+    if (resource := observed.resource) is not None:
+        annotations = {**resource.metadata.annotations, DELETION_CONFIRMED: resource.metadata.uid}
+        metadata = structs.replace(resource.metadata, annotations=annotations)
+        observed = replace(observed, resource=structs.replace(resource, metadata=metadata))
     goes = {
         f"{kind}/{view.metadata.name}": None
         for group in groups(observed, config)
@@ -65,7 +72,7 @@ def deletion_preview(observed: Observed, config: OperatorConfiguration, now: dat
         if f"{kind}/{view.metadata.name}" not in goes
     }
     backups = observed.resource.condition(ConditionType.BACKED_UP) if observed.resource else None
-    if backups is not None:
+    if backups is not None and backups.get("reason") != Reason.NO_ARCHIVE:
         stays[ARCHIVE] = str(backups.get("message", ""))
     blocked = protection(observed, config, now.date().isoformat())
     restorable = backups is not None and is_restorable(backups)

@@ -10,9 +10,9 @@ would no longer be on the volume marked for it. The wait for a pod on a dead nod
 standby clusters after a switchover (:mod:`pgherd.plan.volumes.consumers`).
 
 A child must have our labels, and must either have an expected name or have been applied by pgherd. This includes the
-claims of members removed long ago, and excludes objects to which a user added our labels. The configuration can keep
-claims and Secrets for a new cluster with the same name. The preparation for that runs first
-(:mod:`pgherd.plan.volumes.last_leader`).
+claims of members removed long ago, and excludes objects to which a user added our labels. Claims and Secrets stay for
+a new cluster with the same name if the configuration says so, or if they may have the only copy of the data
+(:mod:`pgherd.plan.deletion.only_copy`). The preparation for that runs first (:mod:`pgherd.plan.volumes.last_leader`).
 
 Clusters with the same name can have Secrets in each other's namespaces (:mod:`pgherd.facts.secret_owner`). A Secret
 whose owner is uncertain is kept and reported.
@@ -46,6 +46,8 @@ from pgherd.facts.pods import Pod
 from pgherd.facts.secret_owner import claimed_by
 from pgherd.facts.temporary_clone import awaits_refresh
 from pgherd.facts.view import View
+from pgherd.plan.deletion.free_name import frees_name, plan_free_name
+from pgherd.plan.deletion.only_copy import keeps_data, label_claims
 from pgherd.plan.operations import transfer
 from pgherd.plan.operations.cancellation import release_operation
 from pgherd.plan.plan import Blocked, Plan, Section
@@ -54,6 +56,7 @@ from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait
 from pgherd.plan.store_steps import DeleteWithKeys
 from pgherd.plan.volumes.consumers import await_consumers, record_consumers
 from pgherd.plan.volumes.last_leader import awaits_member_0, before_deletion
+from pgjobs.free_name import record_name
 from pgjobs.keys import SECRET_CLUSTER
 
 FINALIZER = "postgres-operator.acid.zalan.do"
@@ -88,9 +91,10 @@ def groups(observed: Observed, config: OperatorConfiguration) -> Iterator[Group]
     yield Group(("CronJob",))
     yield Group(("StatefulSet",), orphan=True)
     yield Group(("Pod",))
-    if kubernetes.enable_persistent_volume_claim_deletion or everything:
+    is_kept = keeps_data(observed, config)
+    if (kubernetes.enable_persistent_volume_claim_deletion and not is_kept) or everything:
         yield Group(("PersistentVolumeClaim",), destroys_data=True)
-    if (kubernetes.enable_secrets_deletion or everything) and not is_refreshed:
+    if ((kubernetes.enable_secrets_deletion and not is_kept) or everything) and not is_refreshed:
         yield Group(("Secret",))
     yield Group(("PodDisruptionBudget", "NetworkPolicy"))
     yield Group(("Service", "Endpoints", "ConfigMap"))
@@ -134,16 +138,34 @@ def plan_deletion(observed: Observed, config: OperatorConfiguration, now: dateti
         return Plan(observed.key, (Section("deletion", tuple(_leave_running(observed, gone=gone))),))
     if blocked := protection(observed, config, now.date().isoformat()):
         return Plan(observed.key, (Section("deletion", blocked=(blocked,)),))
-    first = tuple(before_deletion(observed, config))
+    first = (*_labels(observed, config), *before_deletion(observed, config))
     if any(isinstance(step, Switchover) for step in first):
         return Plan(observed.key, (Section("deletion", (*record_consumers(observed), *first)),))
     steps = (*first, *_next_group(observed, config, now))
-    if not steps and not gone:
+    # Sections of their own, so that their failure does not stop the deletion.
+    others = {"transfers": tuple(transfer.before_deletion(observed))}
+    if steps:  # a namespace that is being deleted refuses this, and the deletion must still end
+        others["free name"] = tuple(plan_free_name(observed, config))
+    elif not gone:
         left = sorted(_left(observed, config)) if config.kubernetes.enable_secrets_deletion else []
         steps = tuple(_release(observed, ALL_GONE, *left))
-    # A section of its own, so that its failure does not stop the deletion.
-    release = (Section("transfers", abandon),) if (abandon := tuple(transfer.before_deletion(observed))) else ()
-    return Plan(observed.key, (*release, Section("deletion", steps)))
+    sections = (Section(name, found) for name, found in others.items() if found)
+    return Plan(observed.key, (*sections, Section("deletion", steps)))
+
+
+def _labels(observed: Observed, config: OperatorConfiguration) -> Iterator[Step]:
+    """Label the claims that stay without a person's decision. Those that are deleted need no change."""
+    if not any(group.destroys_data for group in groups(observed, config)):
+        yield from label_claims(observed, is_only_copy=keeps_data(observed, config))
+
+
+def describe_kept(observed: Observed) -> str:
+    """Say which volumes a deletion has left, and what the user can do."""
+    key, claims = observed.key, ", ".join(claim.metadata.name for claim in observed.volumes.retained.values())
+    return (
+        f"the Secrets and the volumes {claims} stay, because they may have the only copy of the data. Apply the "
+        f"manifest again to get it back. To destroy it: pgherd delete -n {key.namespace} {key.name}"
+    )
 
 
 def _leave_running(observed: Observed, *, gone: bool) -> Iterator[Step]:
@@ -177,6 +199,7 @@ def members_of(group: Group, observed: Observed, config: OperatorConfiguration) 
         for kind in group.kinds
         for view in observed.children.get(kind, {}).values()
         if not (kind == "Secret" and stays_because(view, observed, config))
+        and not (view.metadata.name == record_name(observed.key.name) and frees_name(observed, config))
         and (view.metadata.ownership or is_ours(kind, view.metadata.name, observed.key.name, config))
     ]
 
@@ -226,7 +249,7 @@ def is_ours(kind: str, name: str, patroni: str, config: OperatorConfiguration) -
         case "Secret":
             pattern = rf"{_secret_pattern(patroni, config)}|{mine}-(pooler(-repl)?-u|certificate|authority)"
         case "Service" | "Endpoints" | "ConfigMap":
-            pattern = rf"{mine}(-repl|-config|-leader|-sync|-failover|-pooler|-pooler-repl)?"
+            pattern = rf"{mine}(-repl|-config|-leader|-sync|-failover|-pooler|-pooler-repl)?|{record_name(mine)}"
         case "StatefulSet":
             pattern = mine
         case "NetworkPolicy":

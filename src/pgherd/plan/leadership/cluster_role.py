@@ -38,7 +38,7 @@ from pgjobs.replication import Cause
 from pgjobs.writer import SILENCE, Record
 
 RECHECK = 5.0
-_RECREATE = "save the rows that you need, delete this cluster with its volumes, and recreate it as a standby"
+_RECREATE = "save the rows that you need, delete this cluster with pgherd delete, and recreate it as a standby"
 
 
 def plan_cluster_role(cluster: Cluster) -> Iterator[Step | Blocked]:

@@ -87,7 +87,7 @@ def describe_admission(observed: Observed) -> str:
         if request.problem:
             return f"{RESTORED}, and {request.problem}"
     if awaits_data(observed) and _all_are_empty(observed):
-        clone = "delete this cluster, and create it with spec.clone: the original's cluster, uid and timestamp: latest"
+        clone = "run pgherd delete, and create it with spec.clone: the original's cluster, uid and timestamp: latest"
         fix = f"repeat the restore with the volumes' contents, or {clone}"
         return f"{RESTORED}, but its volumes are empty. To fix: {fix}"
     return f"{RESTORED}, and its members start once it is separated from the original" if held else ""

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import datetime, timedelta
 
-from pgherd.api.conditions import ConditionType
+from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.context import Context
 from pgherd.desired.names import secret_name
 from pgherd.desired.pods.archive_access import may_archive
@@ -148,7 +148,10 @@ def _has_archive_trouble(observed: Observed) -> bool:
     if observed.resource is None or observed.leader is None or not knows_settings(observed.leader):
         return False
     conditions = map(observed.resource.condition, (ConditionType.ARCHIVING, ConditionType.BACKED_UP))
-    return any(one is not None and one.get("status") == "False" for one in conditions)
+    return any(
+        one is not None and one.get("status") == "False" and one.get("reason") != Reason.NO_ARCHIVE
+        for one in conditions
+    )
 
 
 def _is_needed(cluster: Cluster, needs: Needs) -> bool:

@@ -48,6 +48,7 @@ from pgherd.plan.status.in_sync import in_sync_conditions
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.status.last_change import LAST_CHANGE, last_change, with_edited_fields
 from pgherd.plan.status.logs import log_conditions
+from pgherd.plan.status.only_copy import no_archive_conditions
 from pgherd.plan.status.poolers import pooler_problems
 from pgherd.plan.status.primary_address import why_no_address
 from pgherd.plan.status.recovery_reports import recovery_conditions, recovery_wait
@@ -107,7 +108,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         _paused(facts),
         *disk_space_conditions(facts.observed),
         *responsiveness_conditions(facts.observed, datetime.fromisoformat(now)),
-        *archive_conditions(facts.observed, facts.previous),
+        *(no_archive_conditions(facts) or archive_conditions(facts.observed, facts.previous)),
         *proof_conditions(facts.observed, facts.previous),
         *dump_conditions(facts.observed),
         *log_conditions(facts.observed),

@@ -29,6 +29,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import obstacle_to_lead
 from pgherd.plan.leadership.handover import hand_over, unfit
 from pgherd.plan.steps import PatchObject, Step, Switchover, Wait
+from pgherd.plan.volumes.consent import has_consent
 from pgherd.plan.volumes.last_copy import volumes_at_risk
 from pgherd.plan.volumes.start_order import starts_alone
 
@@ -125,9 +126,9 @@ def awaits_member_0(observed: Observed, config: OperatorConfiguration) -> tuple[
 
 
 def _leader_at_deletion(observed: Observed, config: OperatorConfiguration) -> Instance | None:
-    """Return the leader if its volume stays and has the newest data."""
-    is_deleted = config.kubernetes.enable_persistent_volume_claim_deletion or observed.is_temporary_clone
-    return None if is_deleted else _leader(observed)
+    """Return the leader if its volume may stay and has the newest data."""
+    is_deleted = config.kubernetes.enable_persistent_volume_claim_deletion and has_consent(observed, config)
+    return None if is_deleted or observed.is_temporary_clone else _leader(observed)
 
 
 def _leader(observed: Observed) -> Instance | None:

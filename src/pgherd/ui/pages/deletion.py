@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from pgherd.client.deletion import delete_confirmed
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
 from pgherd.facts.deletion_protection import refusal_for
-from pgherd.kube.client import Preconditions
-from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.deletion.preview import deletion_preview
 from pgherd.ui.page_request import Page, PageRequest, go_to
 
@@ -35,9 +34,7 @@ async def delete(request: PageRequest) -> Page:
             raise PgherdError(f"{key} was deleted and recreated since this page was opened. To fix: open it again")
         mistyped = str(form.get("name", "")).strip() != str(key)
         if not mistyped:
-            if confirmation:
-                await request.kube.patch(POSTGRESQLS.at(*key), {"metadata": {"annotations": confirmation}})
-            await request.kube.delete(POSTGRESQLS.at(*key), Preconditions(uid=resource["metadata"]["uid"]))
+            await delete_confirmed(request.kube, resource, confirmation)
             return go_to("/")
     outlook = deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
     content = {"key": key, "outlook": outlook, "confirmation": confirmation, "uid": resource["metadata"]["uid"]}

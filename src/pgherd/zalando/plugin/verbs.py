@@ -66,14 +66,15 @@ async def send(invocation: Invocation, file: str, *, exists: bool, yes: bool = F
 
 
 async def delete(invocation: Invocation, name: str, file: str, *, yes: bool) -> None:
-    """Delete the cluster that is named, or those of a file."""
+    """Delete the cluster that is named, or those of a file. Scripts use this verb, so it spares the last copy."""
+    options = DeletionOptions(yes, destroys_data=False)
     if name:
-        await delete_cluster(invocation, name, DeletionOptions(yes))
+        await delete_cluster(invocation, name, options)
         return
     for manifest in postgresqls([file]):
         namespace = invocation.namespace_of(manifest.content) or None
         place = Invocation(invocation.kubeconfig, invocation.context, namespace)
-        await delete_cluster(place, manifest.content["metadata"]["name"], DeletionOptions(yes))
+        await delete_cluster(place, manifest.content["metadata"]["name"], options)
 
 
 async def scale(invocation: Invocation, cluster: str, members: int, *, yes: bool) -> None:

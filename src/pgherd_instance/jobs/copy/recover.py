@@ -1,6 +1,7 @@
 """``recover``: bootstraps a cluster with ``spec.backup.recover`` from the end of its predecessor's archive.
 
 Invariant: the cluster starts in another way only after each store has answered that there is nothing to continue.
+Without the field, it only waits for the user's choice.
 
 Unlike a clone, the data keeps its major version, and its WAL continues the predecessor's without a gap
 (:mod:`pgarchive.succession.latest`). The operator upgrades it afterwards if the manifest asks for that.
@@ -13,9 +14,10 @@ import json
 import logging
 import os
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import NoReturn
 
 from pgarchive import environment, progress, restore
 from pgarchive.archiver.control_file import ControlFile
@@ -42,19 +44,42 @@ logger = logging.getLogger(__name__)
 
 PAUSE = 10.0
 """Seconds between two looks into the store."""
+CHOICE = "set spec.backup.recover to true to continue it, or to false to start without it"
+
+
+def _selection(pod: Environment, major: str) -> str:
+    own, source = (wal_environment.variables(pod, archive, major) for archive in (OWN, CLONE))
+    return predecessor.selection_of(own, source, pod.variables.get("CLONE_TARGET_TIME", ""))
+
+
+def _sources(pod: Environment, major: str) -> Sources:
+    """Raises ArchiveError."""
+    own = wal_environment.variables(pod, OWN, major)
+    os.environ.update(own)  # libraries read the proxy address from there
+    if copy := wal_environment.variables(pod, COPY, major):
+        stores.separate(own, copy)
+    return Sources(own, copy, _selection(pod, major), PAUSE)
+
+
+def ask_for_earlier_data(pod: Environment, observed: Machine, major: str, *, is_free: bool) -> Machine:
+    """Add whether a cluster without the field waits. One whose name ``is_free`` replaces the earlier archives."""
+    observed = replace(observed, selection=_selection(pod, major))
+    try:
+        sources = _sources(pod, major)
+        if not is_free:
+            return replace(observed, awaits_choice=bool(sources.earlier_data()))
+        if not observed.selection:  # a clone records its own origin
+            sources.replace_all()
+    except ArchiveError as error:
+        logger.warning("the earlier archives of this name are not known: %s", error)
+    return replace(observed, awaits_choice=not is_free)
 
 
 def ask_the_store(pod: Environment, observed: Machine, major: str) -> Machine:
     """Add what Patroni's configuration depends on. If the store gives no clear answer, :func:`main` waits for one."""
-    own = wal_environment.variables(pod, OWN, major)
-    source = wal_environment.variables(pod, CLONE, major)
-    selection = predecessor.selection_of(own, source, pod.variables.get("CLONE_TARGET_TIME", ""))
-    observed = replace(observed, selection=selection)
-    os.environ.update(own)  # libraries read the proxy address from there
+    observed = replace(observed, selection=_selection(pod, major))
     try:
-        if copy := wal_environment.variables(pod, COPY, major):
-            stores.separate(own, copy)
-        sources = Sources(own, copy, selection, PAUSE)
+        sources = _sources(pod, major)
         if not sources.has_predecessor():
             return replace(observed, has_no_predecessor=True)
         if len(observed.installations) > 1 and (decision := sources.decide(is_final=False)):
@@ -70,17 +95,35 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--datadir", type=Path, required=True)
     parser.add_argument("--environment", type=Path, required=True, help="directory with the archive's variables")
     parser.add_argument("--selection", default="", help="the archive that spec.clone chooses")
+    parser.add_argument("--ask", help="the manifest lacks the field: only wait while there is an earlier archive")
     options, _ = parser.parse_known_args(arguments)
     try:
         with copy_progress.reporting(options.datadir, f"{copy_progress.WAITS}it looks for the latest archive"):
-            _recover(environment.enter(options.environment), options.datadir, options.selection)
+            variables = environment.enter(options.environment)
+            sources = Sources(variables, stores.variables_of(variables), options.selection, SHORT_PATIENCE)
+            if options.ask:
+                _await_choice(sources)
+            _recover(sources, options.datadir)
     except ArchiveError as error:
         raise InstanceError(f"spec.backup.recover: {error}") from None
     return 0
 
 
-def _recover(variables: Mapping[str, str], data: Path, selection: str) -> None:
-    sources = Sources(variables, stores.variables_of(variables), selection, SHORT_PATIENCE)
+def _await_choice(sources: Sources) -> NoReturn:
+    """Wait until the user's choice replaces this pod. Raises InstanceError once there is no earlier archive."""
+    while True:
+        try:
+            found = sources.earlier_data()
+            problem = found and f"{found} has the data of an earlier cluster with this name. To fix: {CHOICE}"
+        except ArchiveError as error:
+            problem = f"an earlier cluster with this name may have an archive: {error}. Fix the access, or {CHOICE}"
+        if not problem:
+            raise InstanceError("this name has no earlier archive; the next start creates the cluster")
+        progress.say(f"{copy_progress.WAITS}{problem}")
+        time.sleep(PAUSE)
+
+
+def _recover(sources: Sources, data: Path) -> None:
     decision = _await_decision(sources)
     copy = Copy.beginning(connection.patroni(), data)
     major = decision.found.choice.chain[-1].major
@@ -95,7 +138,7 @@ def _recover(variables: Mapping[str, str], data: Path, selection: str) -> None:
         raise ArchiveError(f"in the archive {decision.source}, {problem}") from None
     sources.require_unchanged(decision)
     timeline = ControlFile.read(copy.layout.data).timeline
-    _record_successor(decision, Origin({}, selection, decision.source.uid, timeline, major))
+    _record_successor(decision, Origin({}, sources.selection, decision.source.uid, timeline, major))
     kind, root = "copy" if decision.is_from_copy else "archive", decision.used.namesakes.root(decision.source.uid)
     message = "; ".join(filter(None, (f"continues the {kind} {root}: {report}", decision.note)))
     recovery_report.write(copy.layout.data, message, kept_defaults=_kept_defaults(copy.layout.data))

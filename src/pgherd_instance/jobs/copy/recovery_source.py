@@ -20,7 +20,7 @@ from pgarchive.copy import stores
 from pgarchive.copy.state import LATE
 from pgarchive.errors import ArchiveError, Damaged
 from pgarchive.ownership import heartbeat
-from pgarchive.succession.candidates import Namesake, Origin
+from pgarchive.succession.candidates import Namesake, Origin, candidates
 from pgarchive.succession.latest import find_continued
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.jobs.copy import predecessor
@@ -73,20 +73,40 @@ class Sources:
 
     def __init__(self, first: Mapping[str, str], copy: Mapping[str, str], selection: str, patience: float) -> None:
         self._first, self._copy = Namesakes(first, patience), Namesakes(copy, patience) if copy else None
-        self._namespace, self._selection, self._of_copy = predecessor.namespace_of(first), selection, copy
+        self._namespace, self.selection, self._of_copy = predecessor.namespace_of(first), selection, copy
         self._copy_fails_since: float | None = None
 
     def has_predecessor(self) -> bool:
         """False if no store has an archive to continue. Raises ArchiveError."""
         readings = [self._read(self._first)]
         # A selection may name an archive that only the copy has.
-        if self._copy and (self._selection or not readings[0].archives):
+        if self._copy and (self.selection or not readings[0].archives):
             try:
                 readings.append(self._read(self._copy))
             except ArchiveError:
                 if not readings[0].archives:
                     raise
         return bool(self._chosen(readings))
+
+    def earlier_data(self) -> str:
+        """Name an archive whose data a new cluster would lack; empty if no store has one. Raises ArchiveError.
+
+        It is also empty if ``spec.clone`` makes a new choice among them. An interrupted bootstrap leaves an archive of
+        the cluster's own, so that counts only with a backup.
+        """
+        for namesakes in filter(None, (self._first, self._copy)):
+            archives = self._read(namesakes).archives
+            if self.selection and all(one.origin.selection != self.selection for one in archives):
+                return ""
+            for one in candidates(archives):
+                if one.uid != namesakes.uid or namesakes.has_backup(one.uid):
+                    return str(namesakes.root(one.uid))
+        return ""
+
+    def replace_all(self) -> None:
+        """Record in each store that this cluster replaces its archives without their data. Raises ArchiveError."""
+        for namesakes in filter(None, (self._first, self._copy)):
+            namesakes.succeed(self._read(namesakes).archives, Origin())
 
     def decide(self, *, is_final: bool = True, for_copy: float = FOR_COPY) -> Decision | None:
         """Return None if there is nothing to continue. Raises ArchiveError if the recovery has to wait.
@@ -125,7 +145,7 @@ class Sources:
         """Return the archive to continue in each store that has it. Raises Undecided."""
         found = []
         for reading in readings:
-            source = predecessor.choose(archives_like(reading, readings), reading.namesakes.uid, self._selection)
+            source = predecessor.choose(archives_like(reading, readings), reading.namesakes.uid, self.selection)
             if source and reading.has(source.uid):
                 found.append((reading, source))
         return found

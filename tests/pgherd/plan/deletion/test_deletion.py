@@ -14,6 +14,7 @@ from pgherd.facts.observed import Observed
 from pgherd.plan.deletion.preview import deletion_preview
 from pgherd.plan.steps import Delete
 from pgherd.planning.passes import is_deleting, plan_tear_down
+from pgjobs.keys import ONLY_COPY
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, TERMINATING, deleted, effects, lines, observed
 from tests.support.kube.operation_objects import operation
@@ -22,7 +23,7 @@ CLAIMS = [
     {
         "apiVersion": "v1",
         "kind": "PersistentVolumeClaim",
-        "metadata": {"name": f"pgdata-acid-demo-{ordinal}", "labels": {"cluster-name": "acid-demo"}},
+        "metadata": {"name": f"pgdata-acid-demo-{ordinal}", "labels": {"cluster-name": "acid-demo", ONLY_COPY: None}},
     }
     for ordinal in (0, 1, 4)
 ]
@@ -30,6 +31,8 @@ STATE = [
     {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": f"acid-demo-{suffix}"}}
     for suffix in ("config", "leader")
 ]
+CONSENT = {"persistent_volume_claim_retention_policy": {"when_deleted": "delete"}}
+"""Lets a deletion destroy the last copy. ``test_only_copy.py`` has the other cases."""
 WAY_OUT = "wait ({} objects are being deleted)"
 
 
@@ -45,7 +48,7 @@ def world(*members: Any, without: Sequence[str] = (), extra: Any = (), **metadat
 def deletion(seen: Observed, gone: bool = False, **options: Any) -> list[str]:
     return [
         line.replace(" (the cluster was deleted)", "")
-        for line in lines(plan_tear_down(seen, configuration(**options), NOW, gone=gone).plan)
+        for line in lines(plan_tear_down(seen, configuration(**CONSENT, **options), NOW, gone=gone).plan)
     ]
 
 
@@ -105,7 +108,7 @@ def test_groups_in_order() -> None:
 
 
 def test_pods_outlive_their_statefulset_until_their_own_step() -> None:
-    (step, _) = plan_tear_down(world(), configuration(), NOW).plan.steps
+    (step, _) = plan_tear_down(world(), configuration(**CONSENT), NOW).plan.steps
     assert isinstance(step, Delete)
     assert step.propagation == "Orphan"
 
@@ -126,7 +129,7 @@ def test_the_leader_is_deleted_after_the_others() -> None:
 def test_a_pod_that_hangs_is_not_awaited_forever() -> None:
     """Its node is dead, so no kubelet confirms its end. Its grace period ended at 11:59."""
     seen = world(LEADER, TERMINATING, **PODS_NEXT)
-    later = plan_tear_down(seen, configuration(), NOW + timedelta(seconds=1)).plan
+    later = plan_tear_down(seen, configuration(**CONSENT), NOW + timedelta(seconds=1)).plan
     assert effects(later) == ["delete Pod/acid-demo-0"]
 
 

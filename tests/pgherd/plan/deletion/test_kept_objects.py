@@ -9,7 +9,7 @@ from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.life import Life
 from tests.pgherd.plan.worlds import LEADER, REPLICA, plan
 
-OWNED = {"enable_owner_references": True, "enable_finalizers": True}
+OWNED = {"enable_owner_references": True, "enable_finalizers": True, "enable_last_copy_deletion": True}
 KEPT = {**OWNED, "enable_secrets_deletion": False, "enable_persistent_volume_claim_deletion": False}
 
 CLUSTER = {"apiVersion": "acid.zalan.do/v1", "kind": "postgresql", "name": "acid-demo", "uid": "1", "controller": True}
@@ -34,6 +34,13 @@ def owned_cluster() -> Life:
 def test_new_secrets_get_no_owner() -> None:
     life = Life.begin(KEPT, enableConnectionPooler=True)
     life.reconcile()
+    assert are_owned(life) == {False}
+
+
+def test_by_default_secrets_lose_their_owner() -> None:
+    life = owned_cluster()
+    life.world.config = configuration(**{**OWNED, "enable_last_copy_deletion": False})
+    life.settle()
     assert are_owned(life) == {False}
 
 

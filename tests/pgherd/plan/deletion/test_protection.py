@@ -13,7 +13,7 @@ from pgjobs.keys import CLONE_UNTIL
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.life import Life
 
-OWNED = {"enable_owner_references": True, "enable_finalizers": True}
+OWNED = {"enable_owner_references": True, "enable_finalizers": True, "enable_last_copy_deletion": True}
 PROTECTED = new_manifest("acid-shop", "shop", Choices(fields={"deletionProtection": True}))
 
 

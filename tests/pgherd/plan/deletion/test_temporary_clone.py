@@ -115,7 +115,7 @@ def test_it_is_deleted_completely_regardless_of_retention_settings(made_for: str
     }
     seen = observed([], without=["StatefulSet/acid-demo"], extra=[claim(made_for=made_for)], metadata=metadata)
     first = lines(plan_tear_down(seen, configuration(**kept), NOW).plan)[0]
-    assert ("PersistentVolumeClaim" in first) == bool(made_for)
+    assert ("delete PersistentVolumeClaim" in first) == bool(made_for)
 
 
 def test_a_clone_that_the_user_keeps_is_a_cluster_like_any_other() -> None:
@@ -126,7 +126,7 @@ def test_a_clone_that_the_user_keeps_is_a_cluster_like_any_other() -> None:
     assert "the resource lacks the annotation delete-date" in held
     confirmed = deleted(**{"delete-date": "2026-03-02", "delete-name": KEY.name})
     seen = observed([], without=["StatefulSet/acid-demo"], extra=[claim(made_for=UID)], metadata=confirmed)
-    assert "PersistentVolumeClaim" not in "".join(lines(plan_tear_down(seen, configuration(**kept), NOW).plan))
+    assert "delete PersistentVolumeClaim" not in "".join(lines(plan_tear_down(seen, configuration(**kept), NOW).plan))
 
 
 @pytest.mark.parametrize(

@@ -218,7 +218,7 @@ def forced_demotion(
 def test_force_does_not_demote_a_cluster_that_would_never_start_again(position: Position) -> None:
     (refused,) = forced_demotion([LEADER], SourceServer(position, accepts_writes=True))
     assert "Failed" in refused
-    assert "save the rows that you need, delete this cluster with its volumes, and recreate it" in refused
+    assert "save the rows that you need, delete this cluster with pgherd delete, and recreate it" in refused
 
 
 @pytest.mark.parametrize(("action", "member", "spec"), [("Demote", LEADER, {}), ("Promote", STANDBY_LEADER, STANDBY)])

@@ -70,7 +70,7 @@ def test_the_volume_of_a_member_that_is_being_promoted_is_marked() -> None:
     ("members", "around"),
     [
         ([LEADER], {"extra": claims(0)}),
-        ([REPLICA, LEADER], {"options": {}}),
+        ([REPLICA, LEADER], {"options": {"enable_last_copy_deletion": True}}),
         ([REPLICA, LEADER.but(state="stopped")], {}),
         ([REPLICA, LEADER], {"patroni": "no answer"}),
     ],

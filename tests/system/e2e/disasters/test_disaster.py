@@ -79,6 +79,15 @@ def lose(place: Platform, cluster: Cluster) -> Path:
     return archive
 
 
+def start_empty_beside(place: Platform, cluster: Cluster, other: Path, members: int = 1) -> None:
+    """Start a cluster that has not replaced the earlier archive, as those of 0.4.0 did unasked."""
+    hidden = other.parent.rename(place.home / "hidden")
+    cluster.create(numberOfInstances=members).wait_settled(members=members)
+    hidden.rename(other.parent)
+    command(place, "restart" if members == 1 else "switchover", cluster.name)
+    wait_for(cluster, "ConfigurationValid", f"has the archive {other.parent.name}")
+
+
 def test_the_same_manifest_survives_an_upgrade_and_two_disasters(place):
     spec = {**SPEC, "postgresql": {"version": "17"}}
     cluster = Cluster(place.api, "acid-lost").create(**spec)
@@ -122,8 +131,7 @@ def test_an_empty_cluster_in_between_hides_nothing(place):
     assert rows(copy) >= written
     lose(place, copy)
 
-    cluster.create(numberOfInstances=1)
-    wait_for(cluster, "ConfigurationValid", f"has the archive {real.parent.name}")
+    start_empty_beside(place, cluster, real)
     eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
     silence(lose(place, cluster))
 
@@ -262,9 +270,9 @@ def test_one_cure_after_another_ends_the_wait(place):
 def test_the_right_data_ends_the_warning_about_another_archive(place, cure):
     cluster = Cluster(place.api, "acid-lost").create(numberOfInstances=1)
     wait_for(cluster, "BackedUp", "can be restored")
-    other = lose(place, cluster).parent
-    cluster.create(numberOfInstances=MEMBERS).wait_settled(members=MEMBERS)
-    wait_for(cluster, "ConfigurationValid", f"has the archive {other.name}")
+    archive = lose(place, cluster)
+    start_empty_beside(place, cluster, archive, MEMBERS)
+    other = archive.parent
     if cure == "recover: false":
         cluster.change(backup={"recover": False})
     else:

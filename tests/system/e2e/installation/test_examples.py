@@ -72,6 +72,7 @@ def kubectl(installed, tmp_path) -> Iterator[Kubectl]:
     yield made
     made("delete", "postgresql,job", "--all")
     made("wait", "pod", "--all", "--for=delete", "--timeout=4m")
+    made("delete", "persistentvolumeclaim", "--all")
     made("delete", "namespace", made.namespace, "--wait=false")
 
 

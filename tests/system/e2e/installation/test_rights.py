@@ -49,6 +49,7 @@ CHILDREN = (
 )  # fmt: skip
 BY_CHANCE: Mapping[str, Mapping[str, str]] = {
     OPERATOR: {
+        "list validatingadmissionpolicybindings.admissionregistration.k8s.io": "for a protected cluster",
         "get events": "an operator says again what a previous one had said, and the event is still there",
         **{f"get {children}": "a creation meets an object that the cache lacks: whose is it?" for children in CHILDREN},
     },

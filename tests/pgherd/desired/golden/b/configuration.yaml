@@ -1,6 +1,7 @@
 wal_s3_bucket: acme-wal
 kube_iam_role: acme-pg
 enable_owner_references: true
+enable_last_copy_deletion: true
 inherited_labels: [environment]
 inherited_annotations: [owned-by]
 downscaler_annotations: ["^downscaler/"]

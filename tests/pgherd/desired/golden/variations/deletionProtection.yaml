@@ -4,12 +4,6 @@ Service/acid-demo:
 Service/acid-demo-repl:
   metadata:
     ownerReferences: (gone)
-Secret/postgres.acid-demo.credentials.postgresql.acid.zalan.do:
-  metadata:
-    ownerReferences: (gone)
-Secret/standby.acid-demo.credentials.postgresql.acid.zalan.do:
-  metadata:
-    ownerReferences: (gone)
 PodDisruptionBudget/postgres-acid-demo-pdb:
   metadata:
     ownerReferences: (gone)

@@ -14,30 +14,6 @@ Service/acid-demo-repl:
       name: acid-demo
       uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
       controller: true
-Secret/postgres.acid-demo.credentials.postgresql.acid.zalan.do:
-  metadata:
-    ownerReferences:
-    - apiVersion: acid.zalan.do/v1
-      kind: postgresql
-      name: acid-demo
-      uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-      controller: true
-Secret/standby.acid-demo.credentials.postgresql.acid.zalan.do:
-  metadata:
-    ownerReferences:
-    - apiVersion: acid.zalan.do/v1
-      kind: postgresql
-      name: acid-demo
-      uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-      controller: true
-Secret/pooler.acid-demo.credentials.postgresql.acid.zalan.do:
-  metadata:
-    ownerReferences:
-    - apiVersion: acid.zalan.do/v1
-      kind: postgresql
-      name: acid-demo
-      uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-      controller: true
 PodDisruptionBudget/postgres-acid-demo-pdb:
   metadata:
     ownerReferences:
@@ -70,14 +46,6 @@ CronJob/logical-backup-acid-demo:
       name: acid-demo
       uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
       controller: true
-Secret/acid-demo-pooler-u:
-  metadata:
-    ownerReferences:
-    - apiVersion: acid.zalan.do/v1
-      kind: postgresql
-      name: acid-demo
-      uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-      controller: true
 PodDisruptionBudget/acid-demo-pooler:
   metadata:
     ownerReferences:
@@ -95,14 +63,6 @@ Deployment/acid-demo-pooler:
       uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
       controller: true
 Service/acid-demo-pooler:
-  metadata:
-    ownerReferences:
-    - apiVersion: acid.zalan.do/v1
-      kind: postgresql
-      name: acid-demo
-      uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-      controller: true
-Secret/acid-demo-pooler-repl-u:
   metadata:
     ownerReferences:
     - apiVersion: acid.zalan.do/v1

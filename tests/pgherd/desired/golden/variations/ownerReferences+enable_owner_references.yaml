@@ -22,30 +22,6 @@ Service/acid-demo-repl:
       kind: Thing
       name: t
       uid: u-1
-Secret/postgres.acid-demo.credentials.postgresql.acid.zalan.do:
-  metadata:
-    ownerReferences:
-    - apiVersion: acid.zalan.do/v1
-      kind: postgresql
-      name: acid-demo
-      uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-      controller: true
-    - apiVersion: v1
-      kind: Thing
-      name: t
-      uid: u-1
-Secret/standby.acid-demo.credentials.postgresql.acid.zalan.do:
-  metadata:
-    ownerReferences:
-    - apiVersion: acid.zalan.do/v1
-      kind: postgresql
-      name: acid-demo
-      uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-      controller: true
-    - apiVersion: v1
-      kind: Thing
-      name: t
-      uid: u-1
 PodDisruptionBudget/postgres-acid-demo-pdb:
   metadata:
     ownerReferences:

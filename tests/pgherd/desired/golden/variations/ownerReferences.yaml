@@ -12,20 +12,6 @@ Service/acid-demo-repl:
       kind: Thing
       name: t
       uid: u-1
-Secret/postgres.acid-demo.credentials.postgresql.acid.zalan.do:
-  metadata:
-    ownerReferences:
-    - apiVersion: v1
-      kind: Thing
-      name: t
-      uid: u-1
-Secret/standby.acid-demo.credentials.postgresql.acid.zalan.do:
-  metadata:
-    ownerReferences:
-    - apiVersion: v1
-      kind: Thing
-      name: t
-      uid: u-1
 PodDisruptionBudget/postgres-acid-demo-pdb:
   metadata:
     ownerReferences:

@@ -72,12 +72,6 @@ Secret/plain.acid-demo.credentials.postgresql.acid.zalan.do:
       application: spilo
       cluster-name: acid-demo
       team: acid
-    ownerReferences:
-    - apiVersion: acid.zalan.do/v1
-      kind: postgresql
-      name: acid-demo
-      uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-      controller: true
   type: Opaque
   stringData:
     username: plain
@@ -91,22 +85,6 @@ Service/acid-demo:
       uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
       controller: true
 Service/acid-demo-repl:
-  metadata:
-    ownerReferences:
-    - apiVersion: acid.zalan.do/v1
-      kind: postgresql
-      name: acid-demo
-      uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-      controller: true
-Secret/postgres.acid-demo.credentials.postgresql.acid.zalan.do:
-  metadata:
-    ownerReferences:
-    - apiVersion: acid.zalan.do/v1
-      kind: postgresql
-      name: acid-demo
-      uid: 7b0e4d0e-0d8d-4a46-9a5c-5a4f3f0a1c11
-      controller: true
-Secret/standby.acid-demo.credentials.postgresql.acid.zalan.do:
   metadata:
     ownerReferences:
     - apiVersion: acid.zalan.do/v1
