@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 from tests.pgherd_instance.pods import Pod, Pods, wait
@@ -16,6 +17,12 @@ def waits_for_copy(pod: Pod) -> str:
     members = pod.patroni("cluster").get("members", [])
     tags = {member["name"]: member.get("tags", {}) for member in members}
     return str(tags.get(pod.name, {}).get("waits_for_copy"))
+
+
+def give_up_diverged(pod: Pod, name: str) -> None:
+    """Send the request of ``pgherd restore --confirm --diverged``."""
+    request = {"kind": "delete-previous-data", "arguments": {"identifiers": [name], "diverged": True}}
+    pod.run("sh", "-c", f"echo '{json.dumps(request)}' | {pod.root}/scripts/job.sh")
 
 
 def two_members(pods: Pods, scope: str, major: int, **variables: str) -> tuple[Pod, Pod]:

@@ -74,7 +74,8 @@ def set_aside(layout: VolumeLayout, report: Diverged, redo: str, go_on: Callable
     def copy(source: str, target: str) -> None:
         if not go_on():
             raise _Cancelled
-        shutil.copy2(source, target)
+        if os.path.isfile(source):  # as in a base backup, sockets and pipes are left out
+            shutil.copy2(source, target)
 
     layout.space_awaited.unlink(missing_ok=True)
     logger.warning("copying the data to %s, because it has %s", layout.diverged / report.name, report.commits)

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import json
 import os
 import signal
 from typing import Any
 
 import pytest
 
-from tests.pgherd_instance.members import waits_for_copy
+from tests.pgherd_instance.members import give_up_diverged, waits_for_copy
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.pgherd_instance.small_disks import fill, small_disk
 
@@ -89,8 +88,7 @@ def test_repeated_failovers_and_a_full_volume(pods: Pods) -> None:
         fill(first, 64 << 20)
         first.start()
         (waiting,) = wait("the rewind waits", lambda: [one for one in reports(first) if one["lacks"]], first)
-        request = {"kind": "delete-previous-data", "arguments": {"identifiers": [waiting["name"]], "diverged": True}}
-        first.run("sh", "-c", f"echo '{json.dumps(request)}' | {first.root}/scripts/job.sh")
+        give_up_diverged(first, waiting["name"])
         wait("it goes on without a third copy", lambda: first.is_streaming() and len(reports(first)) == 2, first)
         assert not reports(second), "a switchover leaves nothing behind"
         first.end()

@@ -8,7 +8,7 @@ import signal
 
 import pytest
 
-from tests.pgherd_instance.members import two_members, waits_for_copy, wal_receiver
+from tests.pgherd_instance.members import give_up_diverged, two_members, waits_for_copy, wal_receiver
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.pgherd_instance.small_disks import small_disk
 
@@ -80,6 +80,10 @@ def test_a_directory_that_pg_rewind_cannot_repair(pods: Pods) -> None:
                 filler.write(bytes(shutil.disk_usage(volume).free - (48 << 20)))
         first.start()
         if small:
+            wait("the unread WAL may have commits", lambda: "space to keep commits" in waits_for_copy(first), first)
+            (report,) = (first.data.parent / "diverged").glob("*.json")
+            assert "can no longer be read" in report.read_text()
+            give_up_diverged(first, report.stem)
             wait("the first waits for room", lambda: "a new copy needs" in waits_for_copy(first), first, second)
             assert (first.data / "global/pg_control").exists(), "pg_rewind failed before it changed the data"
             (volume / "filler").unlink()

@@ -14,6 +14,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.needs("faults"), pytest.mark.xdis
 SCHEDULES = (
     Schedule(1, "synchronous", True, True, (Fault(KILL, PRIMARY, 1, 3), Fault(ISOLATE, REPLICA, 5, 5))),
     Schedule(2, "quorum", False, False, (Fault(ISOLATE, PRIMARY, 8, 2), Fault(KILL, REPLICA, 2, 2))),
+    pytest.param(Schedule(4, "asynchronous", False, False, (Fault(ISOLATE, PRIMARY, 30, 2),)), marks=pytest.mark.long),
 )
 
 
