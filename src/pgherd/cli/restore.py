@@ -66,12 +66,13 @@ def what_is_off(copy: Object) -> str:
     if has_switches(copy):
         return (
             f"{name} runs Spilo, so these parameters keep its subscriptions and the jobs of TimescaleDB and of pg_cron "
-            f"1.6 or later off: {', '.join(COPY_SWITCHES)}. Other schedulers run. Before you remove the parameters, "
+            f"1.6 or later off: {', '.join(COPY_SWITCHES)}. Other schedulers run, and foreign tables and dblink reach "
+            "the same servers as in the source. Before you remove the parameters, "
             "disable the subscriptions, which name their source's slots"
         )
     return (
-        f"{name} has none of its source's slots, and starts with subscriptions and scheduled jobs off; "
-        f"pgherd status {name} lists them, and how to turn them on"
+        f"{name} has none of its source's slots, and starts with subscriptions, scheduled jobs, foreign tables and "
+        f"dblink off; pgherd status {name} lists them, and how to turn them on"
     )
 
 

@@ -389,7 +389,7 @@ CONDITIONS: Mapping[str, Description] = {
     ConditionType.ISOLATED: Description(
         Topic.SERVING,
         "clones.md",
-        Evidence(Witness.LEADER, "The primary's `pg_subscription` and settings"),
+        Evidence(Witness.LEADER, "The primary's catalogs and settings"),
         {
             Reason.TURNED_OFF: Meaning(NOTE, "the message names what is off, and how to turn it on"),
             Reason.JOBS_RUN: Meaning(PASSING, "scheduled jobs run although spec.enableScheduledJobs is false"),

@@ -1,4 +1,4 @@
-"""The primary's ties to other systems: replication slots, disabled subscriptions and scheduled jobs."""
+"""The primary's ties to other systems: replication slots, disabled subscriptions, remote access and jobs."""
 
 from __future__ import annotations
 
@@ -6,8 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from pgherd.facts.unknown import Unknown
+from pgjobs.remote_access import DisabledAccess
 
 NO_ACCESS = Unknown("the option enable_database_access is off")
+DATABASES_SHOWN = 3
+"""Maximum number of databases whose disabled remote access the status describes."""
 JOB_SWITCHES = {
     "cron.launch_active_jobs": "off",
     "timescaledb.max_background_workers": "0",
@@ -52,6 +55,8 @@ class Replication:
     refusals: Mapping[str, str] = field(default_factory=dict)
     """Name of a missing slot → why PostgreSQL does not create it, and the fix."""
     subscriptions: tuple[DisabledSubscription, ...] = ()
+    remote_access: Mapping[str, DisabledAccess] = field(default_factory=dict)
+    """Name of a database → the access to other servers that was disabled when it was copied, and still is."""
     schedulers: tuple[str, ...] = ()
     """Preloaded libraries that run scheduled jobs."""
     runs_jobs: bool = True

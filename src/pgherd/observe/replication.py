@@ -1,4 +1,4 @@
-"""Reads the primary's slots, disabled subscriptions and schedulers.
+"""Reads the primary's slots, disabled subscriptions and remote access, and schedulers.
 
 Nothing announces that a client has created a slot or enabled a subscription. So a cluster that can have logical slots,
 or in which something is turned off, is read in every pass. Other clusters are read only with their catalogs.
@@ -7,6 +7,7 @@ or in which something is turned off, is read in every pass. Other clusters are r
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
@@ -17,11 +18,12 @@ from pgherd.errors import DatabaseError, Unreachable
 from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.replication import NO_ACCESS, Replication
+from pgherd.facts.replication import DATABASES_SHOWN, NO_ACCESS, Replication
 from pgherd.facts.unknown import Unknown
 from pgherd.observe.manifest import read_status
 from pgherd.postgres.connection import Address, connect
-from pgherd.postgres.replication import read_replication, refusal
+from pgherd.postgres.replication import read_replication, refusal, still_disabled
+from pgjobs.remote_access import DisabledAccess
 
 TIMEOUT = 5.0
 """Seconds. The reading only informs, so it must not delay the steps of a pass for long."""
@@ -45,7 +47,8 @@ async def observe_replication(observed: Observed, context: Context, address: Add
             async with connect(address, writable=True) as connection:
                 found = await read_replication(connection)
             missing = [slot for slot in desired if slot.name not in found.slots and slot.fault is None]
-            return replace(found, refusals=await _refusals(address, missing))
+            access = await _remote_access(address, found.remote_access)
+            return replace(found, refusals=await _refusals(address, missing), remote_access=access)
     except (DatabaseError, Unreachable, TimeoutError):
         return Unknown("the primary is unreachable")
 
@@ -61,6 +64,20 @@ def _is_needed(observed: Observed, context: Context) -> bool:
     if isinstance(dynamic, Unknown):
         return False
     return str(((dynamic.get("postgresql") or {}).get("parameters") or {}).get("wal_level")).lower() == "logical"
+
+
+async def _remote_access(address: Address, recorded: Mapping[str, DisabledAccess]) -> Mapping[str, DisabledAccess]:
+    """Leave out what the user has turned on. Databases that refuse the login, or are not shown, stay as recorded."""
+    found: dict[str, DisabledAccess] = {}
+    for database, access in recorded.items():
+        remaining = access
+        if len(found) < DATABASES_SHOWN:
+            with contextlib.suppress(DatabaseError):
+                async with connect(replace(address, database=database)) as connection:
+                    remaining = await still_disabled(connection, access)
+        if remaining:
+            found[database] = remaining
+    return found
 
 
 async def _refusals(address: Address, missing: Sequence[DesiredSlot]) -> Mapping[str, str]:

@@ -7,7 +7,8 @@ import psycopg
 
 from pgherd.facts.catalogs import setting_values
 from pgherd.facts.replication import DisabledSubscription, Replication, Slot
-from pgherd.postgres.connection import Connection, fetch_together
+from pgherd.postgres.connection import Connection, fetch, fetch_together
+from pgjobs.remote_access import DISABLED, DisabledAccess, read_record
 
 SCHEDULERS = ("pg_cron", "timescaledb", "pg_partman_bgw")
 # Columns that older versions lack are read from the row's JSON. A subscriber's table copies have slots with "_sync_".
@@ -23,10 +24,12 @@ SELECT d.datname, s.subname, s.subslotname IS NOT NULL
   FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid WHERE NOT s.subenabled ORDER BY 1, 2
 """
 # The pod sets pgherd's parameters (pgherd_instance.patroni.features.scheduled_jobs,
-# pgherd_instance.replication.subscriptions). pg_settings lists only parameters that a loaded library defines.
+# pgherd_instance.replication.subscriptions, pgherd_instance.postgres.remote_access). pg_settings lists only parameters
+# that a loaded library defines.
 _SETTINGS = """
 SELECT current_setting('shared_preload_libraries'), current_setting('pgherd.scheduled_jobs', true),
-       current_setting('pgherd.disabled_subscriptions', true),
+       current_setting('pgherd.disabled_subscriptions', true), current_setting('pgherd.disabled_remote_access', true),
+       ARRAY (SELECT datname::text FROM pg_database),
        EXISTS (SELECT FROM pg_extension WHERE extname = 'pg_cron'),
        EXISTS (SELECT FROM pg_settings WHERE name = 'cron.launch_active_jobs')
 """
@@ -46,9 +49,9 @@ class _Recorded(msgspec.Struct):
 
 
 async def read_replication(conn: Connection) -> Replication:
-    """Read everything but the refusals. Needs a superuser in the database ``postgres``."""
+    """Read everything but the refusals, and the remote access as recorded. Needs a superuser in ``postgres``."""
     slots, disabled, settings = await fetch_together(conn, ((_SLOTS, ()), (_DISABLED, ()), (_SETTINGS, ())))
-    libraries, jobs, record, has_cron, cron_can_pause = settings[0]
+    libraries, jobs, record, access, databases, has_cron, cron_can_pause = settings[0]
     try:
         recorded = {(one.database, one.name): one for one in msgspec.json.decode(record or "[]", type=list[_Recorded])}
     except msgspec.MsgspecError:
@@ -64,9 +67,15 @@ async def read_replication(conn: Connection) -> Replication:
             for database, name, has_slot in disabled
             if (database, name) in recorded
         ),
+        remote_access={name: one for name, one in sorted(read_record(access).items()) if name in databases},
         schedulers=tuple(name for name in SCHEDULERS if name in preloaded),
         runs_jobs=runs_jobs,
     )
+
+
+async def still_disabled(conn: Connection, recorded: DisabledAccess) -> DisabledAccess:
+    """Return the part of the recorded access that is off in the connection's database."""
+    return recorded.remaining(*(await fetch(conn, DISABLED))[0])
 
 
 async def refusal(conn: Connection, plugin: str) -> str:

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
+import psycopg
 import pytest
 from psycopg.conninfo import make_conninfo
 
@@ -14,6 +15,7 @@ from pgherd.observe.replication import observe_replication
 from pgherd.plan.slots import slot_conditions
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.postgres.connection import Connection, connect
+from pgherd_instance.postgres import remote_access, sessions
 from pgherd_instance.replication import subscriptions
 from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, running_server
@@ -134,6 +136,54 @@ async def test_a_disabled_subscription_is_listed_until_it_is_enabled(logical: Se
     observed = await read(logical, status=status)
     assert observed.replication is not NOT_ASKED
     assert isolation_conditions(observed, status) == ()
+
+
+def with_remote_access(server: Server) -> str:
+    """Give the database shop four ways to the table orders in production. Return the superuser's login."""
+    password = SUPERUSER_PASSWORD.reveal()
+    login = make_conninfo(host=server.host, port=server.port, user="postgres", password=password)
+    with sessions.connect(login, "postgres") as session:
+        for name in ("production", "shop"):
+            session.execute(f"CREATE DATABASE {name}")
+    with sessions.connect(login, "production") as session:
+        session.execute("CREATE TABLE orders AS SELECT 1 AS id")
+    with sessions.connect(login, "shop") as session:
+        session.execute(f"""
+            CREATE SCHEMA "Far"; CREATE EXTENSION postgres_fdw SCHEMA "Far"; CREATE EXTENSION dblink;
+            CREATE SERVER far FOREIGN DATA WRAPPER postgres_fdw
+                OPTIONS (host '{server.host}', port '{server.port}', dbname 'production');
+            CREATE USER MAPPING FOR PUBLIC SERVER far OPTIONS (user 'postgres', password '{password}');
+            CREATE FOREIGN TABLE orders (id int) SERVER far;
+            CREATE VIEW linked AS SELECT * FROM dblink('far', 'TABLE orders') AS (id int);
+            CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql
+                AS $$BEGIN PERFORM public.dblink_exec('far', 'INSERT INTO orders VALUES (2)'); END$$;
+            CREATE EVENT TRIGGER audit ON ddl_command_start WHEN TAG IN ('CREATE FUNCTION') EXECUTE FUNCTION audit();
+            ALTER EVENT TRIGGER audit ENABLE ALWAYS""")
+    return login
+
+
+@pytest.mark.parametrize("major", [12, 18])
+async def test_remote_access_is_off_until_the_printed_statements_run(major: int) -> None:
+    status = {"conditions": [{"type": "Isolated"}]}
+    with running_server(major) as server:
+        login = with_remote_access(server)
+        with sessions.connect(login, "postgres") as session:
+            session.execute("ALTER DATABASE shop ALLOW_CONNECTIONS false")
+            remote_access.disable(login)
+            remote_access.disable(login)  # as in a copy of the copy
+            assert "shop" not in sessions.databases(session)
+            closed = isolation_conditions(await read(server, status=status), status)
+            session.execute("ALTER DATABASE shop ALLOW_CONNECTIONS true")
+        (found,) = isolation_conditions(await read(server, status=status), status)
+        assert closed == (found,)
+        assert found.message.startswith("disabled in database shop: foreign tables of postgres_fdw, dblink. To")
+        with sessions.connect(login, "shop") as session:
+            for statement in ("DELETE FROM orders", "TABLE linked", "SELECT dblink_connect_u('far')"):
+                with pytest.raises(psycopg.Error, match=r"has no handler|dblink is disabled"):
+                    session.execute(statement)
+            session.execute(found.message.partition("as a superuser: ")[2])
+            assert session.execute("TABLE orders UNION ALL TABLE linked").fetchall() == [(1,), (1,)]
+        assert isolation_conditions(await read(server, status=status), status) == ()
 
 
 async def test_an_unused_physical_slot_is_named_without_an_alarm(logical: Server, client: Connection) -> None:

@@ -24,6 +24,9 @@ pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("subscriptions")]
 MAJOR = 15
 SUBSCRIPTION = "SELECT subenabled, subslotname FROM pg_subscription"
 RECORD = [{"database": "shop", "name": "Orders", "slot": "orders"}]
+REMOTE = """
+SELECT (SELECT fdwhandler::regproc FROM pg_foreign_data_wrapper), count(*) FILTER (WHERE probin IS NULL)
+FROM pg_proc WHERE proname = 'dblink_exec'"""
 JOBS = "SELECT current_setting('cron.launch_active_jobs', true), current_setting('pg_partman_bgw.dbname', true)"
 
 
@@ -88,6 +91,7 @@ def source(api: ApiServer) -> Iterator[Source]:
         pod.sql("CREATE DATABASE shop", "ALTER SYSTEM SET max_logical_replication_workers = 3")
         subscribe = f"""CREATE SUBSCRIPTION "Orders" CONNECTION $${login(publisher)}$$ PUBLICATION everything"""
         in_shop(pod, "CREATE TABLE orders (id int)", f"{subscribe} WITH (slot_name = orders)")
+        in_shop(pod, "CREATE EXTENSION postgres_fdw", "CREATE EXTENSION dblink")
         wait("it has subscribed", lambda: in_shop(pod, "SELECT srsubstate FROM pg_subscription_rel") == "r", pod)
         moment = pod.sql("SELECT to_json(now()) #>> '{}'")
         last = pod.sql("CREATE TABLE later ()", "SELECT pg_walfile_name(pg_switch_wal())")
@@ -100,6 +104,9 @@ def check_detached(source: Source, clone: Pod, logins: int) -> None:
     assert source.logins() == logins
     assert recorded(clone) == RECORD
     assert clone.sql(JOBS) == "off|"
+    assert in_shop(clone, REMOTE) == "-|4"
+    assert "public.postgres_fdw_handler" in clone.sql("SHOW pgherd.disabled_remote_access")
+    assert clone.sql("SELECT count(*) >= 0 FROM public.postgres_log") == "t"
     in_shop(clone, 'DROP SUBSCRIPTION "Orders"')
     assert source.publish("SELECT slot_name, active FROM pg_replication_slots") == [("orders", True)]
     assert source.pod.sql(SUBSCRIPTION, JOBS) == "t|orders\n|"
@@ -133,6 +140,7 @@ def test_a_restore_in_place_keeps_its_slot_unused(source: Source) -> None:
     assert pod.sql(SUBSCRIPTION, JOBS) == "f|orders\n|"
     assert source.logins() == logins
     assert recorded(pod) == RECORD
+    assert in_shop(pod, REMOTE) == "public.postgres_fdw_handler|0"
     source.publish("INSERT INTO orders VALUES (2)")
     in_shop(pod, 'ALTER SUBSCRIPTION "Orders" ENABLE')
     wait("it subscribes again", lambda: in_shop(pod, "SELECT max(id) FROM orders") == "2", pod)

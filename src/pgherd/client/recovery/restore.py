@@ -30,6 +30,7 @@ from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.template_check import record_in
 from pgjobs.keys import CONTROLLER
+from pgjobs.remote_access import CLEAR_PASSWORDS
 
 OMITTED_FIELDS = (
     "clone", "standby", "hibernated", "streams", "enableLogicalBackup", "import", "export", "enableScheduledJobs",
@@ -72,6 +73,9 @@ def beside(source: Object, name: str, location: Location | None = None) -> dict[
     if kept.get("userOptions"):
         # The copy's Secrets must not reveal the source's passwords.
         kept["userOptions"] = {name: _without(one, "passwordFrom") for name, one in kept["userOptions"].items()}
+    if kept.get("env"):
+        # The source is an application's copy, and the passwords that it has now are its own.
+        kept["env"] = [entry for entry in kept["env"] if entry["name"] != CLEAR_PASSWORDS]
     if kept.get("backup"):
         # A copy must have the requested data, even if an earlier copy had its name.
         kept["backup"] = _without(_without(kept["backup"], "recover"), "copy")

@@ -19,6 +19,7 @@ from pgherd.client.recovery.restore import beside, restore_manifest
 from pgherd.client.recovery.timestamps import RecoveryTime
 from pgherd.errors import PgherdError
 from pgjobs.keys import CLONE_LIFETIME, CLONE_UNTIL
+from pgjobs.remote_access import CLEAR_PASSWORDS
 
 DEFAULT_TTL = timedelta(hours=2)
 OMITTED_FIELDS = frozenset(
@@ -100,10 +101,11 @@ def writable(manifest: Object) -> dict[str, Any]:
 
 
 def with_logins(manifest: Object, source: Object) -> dict[str, Any]:
-    """Declare the source's roles in a writable clone. The operator gives each a Secret, and a new password."""
+    """Declare the source's roles in a writable clone. Each gets a new password, and all other passwords are removed."""
     copied = beside(source, manifest["metadata"]["name"])["spec"]
     logins = {field: copied[field] for field in LOGIN_FIELDS if field in copied}
-    return {**manifest, "spec": {**manifest["spec"], **logins}}
+    env = [*manifest["spec"]["env"], {"name": CLEAR_PASSWORDS, "value": "true"}]
+    return {**manifest, "spec": {**manifest["spec"], **logins, "env": env}}
 
 
 def require_refreshable(clone: Object, source: str) -> None:

@@ -8,9 +8,10 @@ from typing import Any
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.replication import JOB_SWITCHES, DisabledSubscription, Replication
+from pgherd.facts.replication import DATABASES_SHOWN, JOB_SWITCHES, DisabledSubscription, Replication
 from pgherd.plan.plan import DerivedCondition
 from pgjobs.keys import CLONE_UNTIL
+from pgjobs.remote_access import CLEAR_PASSWORDS, DisabledAccess
 
 SHOWN = 10
 """Maximum number of subscriptions in one sentence."""
@@ -26,7 +27,10 @@ def isolation_conditions(observed: Observed, previous: Mapping[str, Any]) -> Seq
             if had and found is not NOT_ASKED
             else ()
         )
-    sentences, schedulers = list(_subscriptions(found.subscriptions)), ", ".join(found.schedulers)
+    sentences = [*_subscriptions(found.subscriptions), *_remote_access(found.remote_access)]
+    if sentences and any(entry.get("name") == CLEAR_PASSWORDS for entry in manifest.spec.env or ()):
+        sentences.append("user mappings and subscriptions were copied without their passwords")
+    schedulers = ", ".join(found.schedulers)
     if schedulers and found.runs_jobs and manifest.spec.enable_scheduled_jobs is False:
         jobs = (
             f"the jobs of {schedulers} run although spec.enableScheduledJobs is false: the primary has not been "
@@ -40,6 +44,16 @@ def isolation_conditions(observed: Observed, previous: Mapping[str, Any]) -> Seq
             fix += f", and remove {', '.join(switches)} from spec.postgresql.parameters"
         sentences.append(f"the jobs of {schedulers} are off{' in a temporary clone' if is_temporary else fix}")
     return (DerivedCondition(kind, True, Reason.TURNED_OFF, "; ".join(sentences)),) if sentences else ()
+
+
+def _remote_access(disabled: Mapping[str, DisabledAccess]) -> Iterator[str]:
+    for database, access in list(disabled.items())[:DATABASES_SHOWN]:
+        yield (
+            f"disabled in database {database}: {', '.join(access.names)}. To let it reach the same servers as the "
+            f"source, run there as a superuser: {'; '.join(access.cure)}"
+        )
+    if len(disabled) > DATABASES_SHOWN:
+        yield f"foreign tables or dblink are disabled in up to {len(disabled) - DATABASES_SHOWN} more databases"
 
 
 def _subscriptions(disabled: Sequence[DisabledSubscription]) -> Iterator[str]:

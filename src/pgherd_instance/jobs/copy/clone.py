@@ -55,7 +55,7 @@ def from_primary(arguments: Sequence[str]) -> int:
     parser.add_argument("--pgpass", required=True, help="a file with the password")
     options, _ = parser.parse_known_args(arguments)
     os.environ["PGPASSFILE"] = options.pgpass
-    copy = Copy.beginning(connection.patroni(), options.datadir)
+    copy = Copy.beginning(connection.patroni(), options.datadir, is_clone=True)
     if (source := basebackup.source_version(options.connstring)) is not None:
         copy.require(str(source.major))
         older_server.check_writer(connection.programs(), source)
@@ -106,7 +106,7 @@ def from_archive(arguments: Sequence[str]) -> int:
         choice, limit = found.choice, found.limit
         logger.info("restoring %s, then WAL up to %s", ", ".join(backup.name for backup in choice.chain), limit)
         if not options.dry_run:
-            copy = Copy.beginning(connection.patroni(), options.datadir)
+            copy = Copy.beginning(connection.patroni(), options.datadir, is_clone=True)
             copy.require(str(choice.chain[-1].major))
             archive_copy.check_server(connection.programs(), found)
             selection = predecessor.selection_of(_own_archive(), given, options.recovery_target_time)

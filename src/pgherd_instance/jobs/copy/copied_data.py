@@ -24,7 +24,7 @@ from pgherd_instance.generations import journal, timelines
 from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy import new_cluster, new_data, restored_data
-from pgherd_instance.postgres import obstacles, older_server, older_target
+from pgherd_instance.postgres import obstacles, older_server, older_target, remote_access
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
 from pgherd_instance.postgres.programs import InstanceLayout, run
@@ -54,15 +54,17 @@ class Copy:
     libraries: str
     check: Check | None = None
     """Set for a recovery from an archive."""
+    is_clone: bool = False
+    """True if it must reach no other server during its upgrade, in which the user's event triggers run."""
 
     @classmethod
-    def beginning(cls, patroni: Mapping[str, Any], data: Path) -> Copy:
+    def beginning(cls, patroni: Mapping[str, Any], data: Path, *, is_clone: bool = False) -> Copy:
         """Start a copy. ``patroni`` is the content of patroni.yml. Files of an earlier attempt may still exist."""
         layout = replace(InstanceLayout.configured(patroni), data=new_data.staging(data))
         delete_scratch(layout.new)
         postgresql = patroni["postgresql"]
         target = Path(postgresql["bin_dir"]).parent.name
-        return cls(layout, data, target, postgresql.get("parameters", {}).get(PRELOADED, ""))
+        return cls(layout, data, target, postgresql.get("parameters", {}).get(PRELOADED, ""), is_clone=is_clone)
 
     def require(self, source: str) -> None:
         """Raise ConfigurationError if this pod cannot use or upgrade data of major version ``source``."""
@@ -112,7 +114,7 @@ class Copy:
         ):
             # The publishers of subscriptions do not send the lost commits again.
             login = restored_data.login(socket, self.layout.superuser.name)
-            restored_data.prepare(login, data, own_slots=is_source_gone)
+            restored_data.prepare(login, data, replaces_source=is_source_gone)
         request_backup(self.data, "the recovered data has no backup of its own")
 
     def upgrade(self, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None = None) -> None:
@@ -149,6 +151,8 @@ class Copy:
         settings = {**settings, PRELOADED: libraries}
         with recovered(layout.data, self._programs(source), settings, environment, log, self.check) as socket:
             conninfo = make_conninfo(host=socket, user=layout.superuser.name, dbname="postgres")
+            if self.is_clone:
+                remote_access.disable(conninfo)
             share = run(layout, [layout.program(self.target, "pg_config"), "--sharedir"]).stdout.strip()
             own_extensions.drop(conninfo, Path(share) / "extension")
             problems = [*map(str, obstacles.find(conninfo, self.target, Path(share) / "extension"))]

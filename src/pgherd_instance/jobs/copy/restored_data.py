@@ -15,18 +15,19 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.jobs.upkeep.repair import Repair
-from pgherd_instance.postgres import gate, sessions
+from pgherd_instance.postgres import gate, remote_access, sessions
 from pgherd_instance.postgres.data_directory import recorded_limits
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import NO_WORKERS, PORT, private_server
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.volume import VolumeLayout, major_of
+from pgjobs.remote_access import CLEAR_PASSWORDS
 from pgjobs.sort_order import CHECK_FIRST
 
 logger = logging.getLogger(__name__)
 
 
-def prepare_stopped(layout: InstanceLayout, data: Path, *, own_slots: bool = False, libraries: str = "") -> None:
+def prepare_stopped(layout: InstanceLayout, data: Path, *, replaces_source: bool = False, libraries: str = "") -> None:
     """Start ``data`` for :func:`prepare`. ``libraries`` are preloaded, because recovery may need them."""
     programs = layout.bin_dir(major_of(data))
     settings = {
@@ -36,7 +37,7 @@ def prepare_stopped(layout: InstanceLayout, data: Path, *, own_slots: bool = Fal
         "synchronous_standby_names": "",
     }
     with private_server(data, programs, settings, layout.environment()) as socket:
-        prepare(login(socket, layout.superuser.name), data, own_slots=own_slots)
+        prepare(login(socket, layout.superuser.name), data, replaces_source=replaces_source)
 
 
 def login(socket: str, superuser: str) -> str:
@@ -44,16 +45,21 @@ def login(socket: str, superuser: str) -> str:
     return make_conninfo(host=socket, port=PORT, user=superuser, dbname="postgres")
 
 
-def prepare(conninfo: str, data: Path, *, own_slots: bool = False, checks_first: bool = False) -> None:
-    """Disable the subscriptions, and put the B-trees into this image's order. Raises InstanceError.
+def prepare(conninfo: str, data: Path, *, replaces_source: bool = False, checks_first: bool = False) -> None:
+    """Disable subscriptions and remote access, and put the B-trees into this image's order. Raises InstanceError.
 
-    ``own_slots`` keeps the slots' names, for data that replaces the original. No index stops a restore: the new primary
-    continues the repair, and reports what fails. It rejects clients while a unique index is at risk.
+    Data that ``replaces_source`` keeps the names of its slots, and its access to other servers. No index stops a
+    restore: the new primary continues the repair, and reports what fails. It rejects clients while a unique index is at
+    risk.
 
     If the record vouches for the order, the primary checks the B-trees later. ``checks_first`` prevents that, and so
     does the variable :data:`~pgjobs.sort_order.CHECK_FIRST`.
     """
-    subscriptions.disable(conninfo, own_slots=own_slots)
+    if not replaces_source:
+        remote_access.disable(conninfo)
+        if is_on(os.environ.get(CLEAR_PASSWORDS, "")):
+            remote_access.clear_passwords(conninfo)
+    subscriptions.disable(conninfo, own_slots=replaces_source)
     gate.mark(data, closed=True)
     try:
         repair = Repair(conninfo, is_foreign=True, checks_all=True)

@@ -20,6 +20,8 @@ import tempfile
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
+from psycopg.conninfo import make_conninfo
+
 from pgarchive.compression import decompress
 from pgarchive.errors import Missing
 from pgarchive.progress import Progress, readable
@@ -27,6 +29,7 @@ from pgarchive.store import Store
 from pgdiagnosis import log_texts
 from pgherd_instance.jobs.dumps import dump_store
 from pgherd_instance.jobs.dumps.dump_files import GLOBALS, StoredFile
+from pgherd_instance.postgres import remote_access
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.dumps.column_versions import without_versions
@@ -59,7 +62,7 @@ def restore(store: Store, desired: str, host: str) -> None:
     logger.info("restoring %d from %s into %s", timestamp, store, host)
     errors, files = [], _files(store, timestamp)
     reader = DumpReader(store, files)
-    with _without_slots(host):
+    with _isolating(host):
         for file in files:
             if file.database:
                 errors += _restore_database(reader.read(file), file.database, host)
@@ -76,13 +79,16 @@ def restore(store: Store, desired: str, host: str) -> None:
 
 
 @contextlib.contextmanager
-def _without_slots(host: str) -> Iterator[None]:
-    """Detach the subscriptions that the block restores. A dump disables them, but names the original's slots."""
+def _isolating(host: str) -> Iterator[None]:
+    """Disable the remote access that the block restores, and detach its subscriptions from the original's slots."""
+    login = make_conninfo(dump_store.conninfo("postgres"), host=host)
     existing = [int(oid) for oid in _psql(host, SUBSCRIPTIONS).split()]
+    spared = remote_access.databases_to_spare(login)
     try:
         yield
     finally:
-        subscriptions.disable(dump_store.conninfo("postgres"), host=host, spared=existing)
+        subscriptions.disable(login, spared=existing)
+        remote_access.disable(login, spared=spared)
 
 
 def _files(store: Store, timestamp: int) -> list[StoredFile]:

@@ -21,7 +21,9 @@ from pgarchive.waiting import attempts
 from pgdiagnosis.migration.measurements import UNTRIGGERED, Measurements, Record, Relation, Span
 from pgdiagnosis.migration.opaque import Definition, opaque_uses
 from pgherd_instance.jobs.migration.login import Connection
+from pgherd_instance.postgres import remote_access
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.remote_access import DISABLED, DisabledAccess
 
 INTERVAL = 0.02
 LOGGED_WITHIN = 60.0
@@ -73,16 +75,6 @@ SELECT extract(epoch FROM clock_timestamp())::float8, (pg_current_wal_insert_lsn
 _SIZE = """
 SELECT extract(epoch FROM clock_timestamp())::float8, pg_database_size(current_database()),
     current_setting('data_directory'), pg_current_logfile('csvlog')"""
-_REMOTE_ACCESS = """
-SELECT 'foreign tables of ' || fdwname, format('ALTER FOREIGN DATA WRAPPER %I NO HANDLER', fdwname)
-FROM pg_foreign_data_wrapper WHERE fdwhandler <> 0
-UNION ALL
-SELECT 'dblink', format('CREATE OR REPLACE FUNCTION %s.%I(%s) RETURNS %s LANGUAGE plpgsql AS %L',
-    pronamespace::regnamespace, proname, pg_get_function_arguments(oid), pg_get_function_result(oid),
-    'BEGIN RAISE ''dblink is disabled in a rehearsal, because it could reach production''; END')
-FROM pg_proc
-WHERE probin = '$libdir/dblink' AND prosrc IN ('dblink_connect', 'dblink_exec', 'dblink_record', 'dblink_open')
-"""
 
 
 class LogRow(NamedTuple):
@@ -102,11 +94,11 @@ _LOG_COLUMNS = (0, 1, 3, 9, 11, 13, 19)
 
 
 def disable_remote_access(connection: Connection) -> list[str]:
-    """Keep the clone from reaching other servers, and return what no longer works in it."""
-    found = connection.execute(_REMOTE_ACCESS.encode()).fetchall()
-    for _, statement in found:
-        connection.execute(statement.encode())
-    return [f"{what}: disabled, so that the clone reaches no other server" for what in dict(found)]
+    """Keep the clone from reaching other servers, and return what does not work in it. A kept clone may be open."""
+    remote_access.disable_in(connection)
+    ((wrappers, has_dblink),) = connection.execute(DISABLED)
+    names = DisabledAccess(dict.fromkeys(wrappers, ""), has_dblink).names
+    return [f"{what}: disabled, so that the clone reaches no other server" for what in names]
 
 
 class Observer:

@@ -95,7 +95,7 @@ def restore_data(layout: InstanceLayout, target_time: str, backup: str = "", max
     except ArchiveError as error:
         raise InstanceError(f"the backup cannot be restored: {error}") from None
     # The slots of subscriptions are past the restored rows, and the previous data needs them for a rollback.
-    restored_data.prepare_stopped(layout, layout.new, own_slots=True)
+    restored_data.prepare_stopped(layout, layout.new, replaces_source=True)
     dynamic = layout.data / "patroni.dynamic.json"
     if dynamic.exists():
         shutil.copy2(dynamic, layout.new)

@@ -99,3 +99,26 @@ def test_a_restored_subscription_does_not_own_the_slot_of_the_original(
     for name in ("dumped", "existing"):
         connection.execute(f"ALTER SUBSCRIPTION {name} SET (slot_name = NONE); DROP SUBSCRIPTION {name}")
     assert found == [("dumped", False, None), ("existing", False, "existing")]
+
+
+def test_only_restored_foreign_tables_are_disabled(
+    server: tuple[Database, Connection], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    database, connection = server
+    monkeypatch.setenv("PATH", str(binaries(database.major) / "bin"), prepend=":")
+    monkeypatch.setenv("PGUSER", "postgres")
+    host, store = str(database.folder), open_store({"WALG_FILE_PREFIX": str(tmp_path)})
+    for name in ("dumped", "existing"):
+        connection.execute(f"CREATE DATABASE {name}")
+        with psycopg.connect(host=host, dbname=name) as session:
+            session.execute("CREATE EXTENSION postgres_fdw")
+    dump_files.describe(store, TARGET_TIME, host, dump_files.by_database(host, store, TARGET_TIME, jobs=1))
+    connection.execute("DROP DATABASE dumped")
+
+    dump_restore.restore(store, "latest", host)
+    found = []
+    for name in ("dumped", "existing"):
+        with psycopg.connect(host=host, dbname=name) as session:
+            found += session.execute("SELECT fdwhandler::regproc::text FROM pg_foreign_data_wrapper").fetchall()
+        connection.execute(f"DROP DATABASE {name}")
+    assert found == [("-",), ("postgres_fdw_handler",)]

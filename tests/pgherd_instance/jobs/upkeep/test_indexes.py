@@ -68,7 +68,7 @@ def repaired(server: Server) -> Repair:
 def test_a_restore_rebuilds_only_what_is_out_of_order(moved: Server, tmp_path: Path) -> None:
     assert rows(moved, MISSED_CODES, "shop") != [(0,)]
     rows(moved, "ALTER DATABASE shop SET default_transaction_read_only = on")
-    restored_data.prepare(conninfo(moved), tmp_path / "data", own_slots=True)
+    restored_data.prepare(conninfo(moved), tmp_path / "data", replaces_source=True)
     assert rows(moved, MISSED_CODES, "shop") == [(0,)]
     assert sorted(rows(moved, REBUILT, "shop")) == [("100% json",), ("codes_pkey",)]
     assert not gate.is_closed(tmp_path / "data")
@@ -89,18 +89,18 @@ def test_a_restore_in_the_same_order_only_records_it(spilo: Server, tmp_path: Pa
     assert at_risk == {"shop": ["index public.codes_pkey: not checked"]}
 
 
-@pytest.mark.parametrize("own_slots", [True, False], ids=["recovery", "clone"])
-def test_a_copy_with_a_matching_record_leaves_the_check_to_the_primary(moved, tmp_path, own_slots):
+@pytest.mark.parametrize("replaces_source", [True, False], ids=["recovery", "clone"])
+def test_a_copy_with_a_matching_record_leaves_the_check_to_the_primary(moved, tmp_path, replaces_source):
     """The record is wrong here, so the rebuilt indexes show when the check runs."""
     with sessions.connect(conninfo(moved)) as server:
         order_record.begin(server)
-        restored_data.prepare(conninfo(moved), tmp_path / "data", own_slots=own_slots)
+        restored_data.prepare(conninfo(moved), tmp_path / "data", replaces_source=replaces_source)
         assert not gate.is_closed(tmp_path / "data")
         assert rows(moved, REBUILT, "shop") == []
         assert repaired(moved).rebuilt == 3
         assert rows(moved, MISSED_CODES, "shop") == [(0,)]
 
-        restored_data.prepare(conninfo(moved), tmp_path / "data", own_slots=True)
+        restored_data.prepare(conninfo(moved), tmp_path / "data", replaces_source=True)
         assert repaired(moved).rebuilt == 0
         assert order_record.UNCHECKED not in str(order_record.read(server.execute))
 
