@@ -152,7 +152,7 @@ def with_remote_access(server: Server) -> str:
             CREATE SCHEMA "Far"; CREATE EXTENSION postgres_fdw SCHEMA "Far"; CREATE EXTENSION dblink;
             CREATE SERVER far FOREIGN DATA WRAPPER postgres_fdw
                 OPTIONS (host '{server.host}', port '{server.port}', dbname 'production');
-            CREATE USER MAPPING FOR PUBLIC SERVER far OPTIONS (user 'postgres', password '{password}');
+            CREATE USER MAPPING FOR PUBLIC SERVER far OPTIONS (user 'postgres', password $${password}$$);
             CREATE FOREIGN TABLE orders (id int) SERVER far;
             CREATE VIEW linked AS SELECT * FROM dblink('far', 'TABLE orders') AS (id int);
             CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql

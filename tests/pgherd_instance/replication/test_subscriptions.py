@@ -25,7 +25,8 @@ MAJOR = 15
 SUBSCRIPTION = "SELECT subenabled, subslotname FROM pg_subscription"
 RECORD = [{"database": "shop", "name": "Orders", "slot": "orders"}]
 REMOTE = """
-SELECT (SELECT fdwhandler::regproc FROM pg_foreign_data_wrapper), count(*) FILTER (WHERE probin IS NULL)
+SELECT (SELECT fdwhandler::regproc FROM pg_foreign_data_wrapper WHERE fdwname = 'postgres_fdw'),
+    count(*) FILTER (WHERE probin IS NULL)
 FROM pg_proc WHERE proname = 'dblink_exec'"""
 JOBS = "SELECT current_setting('cron.launch_active_jobs', true), current_setting('pg_partman_bgw.dbname', true)"
 
