@@ -15,9 +15,9 @@ from itertools import chain
 
 from pgarchive import compression
 from pgarchive.compression import EXTENSIONS, Method, Piece
-from pgarchive.encryption import HEAD, NO_KEY, Encryption, earlier_keys, encryption_of
+from pgarchive.encryption import HEAD, Encryption, earlier_keys, encryption_of
 from pgarchive.errors import Damaged
-from pgarchive.key_variables import EARLIER_KEY
+from pgarchive.key_variables import EARLIER_KEY, NO_KEY
 
 
 class Codec:

@@ -16,13 +16,11 @@ from pathlib import Path
 from typing import Protocol
 
 from pgarchive.errors import ConfigurationError, Damaged
-from pgarchive.key_variables import EARLIER_KEY
+from pgarchive.key_variables import EARLIER_KEY, NO_KEY
 
 logger = logging.getLogger(__name__)
 
 _PASSPHRASE = "_PASSPHRASE"
-NO_KEY = "none"
-"""Stands for unencrypted objects, as an earlier key and as a fingerprint."""
 MESSAGE = 8192
 """Plaintext bytes per libsodium message, as in WAL-G."""
 HEAD = 24 + MESSAGE + 17

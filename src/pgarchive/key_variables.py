@@ -8,6 +8,8 @@ KEYS = ("WALG_LIBSODIUM_KEY", "WALG_PGP_KEY")
 """The first one that is set encrypts."""
 EARLIER_KEY = "PGARCHIVE_EARLIER_KEY"
 """Each variable whose name begins with this has a key that is used only for reading."""
+NO_KEY = "none"
+"""Stands for unencrypted objects, as an earlier key and as a fingerprint."""
 
 
 def key_digest(text: str) -> str:

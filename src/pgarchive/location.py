@@ -166,7 +166,7 @@ def _s3(variable: str, variables: Variables) -> Location:
     if not endpoint or _AMAZON.search(endpoint):
         # Buckets with Object Lock refuse uploads without one. Not all other stores know this header.
         options.setdefault("checksum_algorithm", "SHA256")
-    options |= _s3_encryption(variables)
+    options |= s3_encryption(variables)
     if variables.get("WALG_S3_CA_CERT_FILE"):
         client["root_certificate_file"] = variables["WALG_S3_CA_CERT_FILE"]
     storage_class = variables.get("WALG_S3_STORAGE_CLASS")
@@ -193,7 +193,7 @@ def _s3_endpoint(variables: Variables) -> tuple[str, bool]:
     return endpoint.rstrip("/"), path_style
 
 
-def _s3_encryption(variables: Variables) -> dict[str, str | bool]:
+def s3_encryption(variables: Variables) -> dict[str, str | bool]:
     """Return the options for server-side encryption, if any is configured.
 
     A customer-provided key takes precedence, because objects cannot be read without it.

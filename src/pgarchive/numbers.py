@@ -21,7 +21,7 @@ class Number:
 
 
 NUMBERS: Mapping[str, Number] = {
-    "BACKUP_NUM_TO_RETAIN": Number(5),
+    "BACKUP_NUM_TO_RETAIN": Number(5, 1),
     "WALG_DELTA_MAX_STEPS": Number(6),
     "WALG_DOWNLOAD_CONCURRENCY": Number(4),
     "WALG_UPLOAD_CONCURRENCY": Number(4),
@@ -61,9 +61,9 @@ def seconds(variables: Mapping[str, str], name: str, default: float) -> float:
 
 
 def retention_days(text: str) -> int | None:
-    """Parse the retention of dumps, such as ``2 weeks``; None if it has another form."""
+    """Parse the retention of dumps, such as ``2 weeks``; None if it is zero or has another form."""
     match = re.fullmatch(r"(\d{1,9}) (day|week|month|year)s?", text.strip())
-    return int(match[1]) * _DAYS[match[2]] if match else None
+    return int(match[1]) * _DAYS[match[2]] if match and int(match[1]) else None
 
 
 def schedule(variables: Mapping[str, str]) -> str:

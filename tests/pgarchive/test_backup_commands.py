@@ -90,6 +90,14 @@ def test_a_flipped_byte_is_noticed(archive: Path, capsys: pytest.CaptureFixture[
     assert "part_001.tar.lz4" in capsys.readouterr().out
 
 
+def test_zero_is_not_the_shortest_retention(archive: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for option in ("--keep=0", "--keep=-1", "--days=-1"):
+        with pytest.raises(SystemExit, match="2"):
+            main(["delete", option, "--confirm"])
+    monkeypatch.setenv("BACKUP_NUM_TO_RETAIN", "0")
+    assert main(["delete", "--confirm"]) != 0
+
+
 def test_a_deletion_is_previewed_first(archive: Path, capsys: pytest.CaptureFixture[str]) -> None:
     command = ["delete", "--keep", "2", "--days", "0"]
     assert main(command) == 0

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pgarchive.errors import ConfigurationError
-from pgarchive.numbers import NUMBERS, number, problem, schedule, seconds
+from pgarchive.numbers import NUMBERS, number, problem, retention_days, schedule, seconds
 
 
 @pytest.mark.parametrize("name", NUMBERS)
@@ -29,6 +29,12 @@ def test_invalid_schedules(text: str) -> None:
     error = problem("BACKUP_SCHEDULE", text)
     assert error is not None
     assert "write five fields" in error.fix
+
+
+def test_a_retention_of_zero_is_refused() -> None:
+    with pytest.raises(ConfigurationError, match="is 0; write 1 or more"):
+        number({"BACKUP_NUM_TO_RETAIN": "0"}, "BACKUP_NUM_TO_RETAIN")
+    assert (retention_days("0 days"), retention_days("1 week")) == (None, 7)
 
 
 def test_a_pause_may_have_a_fraction() -> None:

@@ -6,7 +6,7 @@ import argparse
 import json
 import shlex
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -22,6 +22,17 @@ if TYPE_CHECKING:
 
 REFUSED = 2
 """Exit status if the request is impossible and nothing was done."""
+
+
+def at_least(least: int) -> Callable[[str], int]:
+    """Return the type of an option that is a whole number."""
+
+    def number(text: str) -> int:
+        if int(text) < least:
+            raise argparse.ArgumentTypeError(f"is {text}; write {least} or more")
+        return int(text)
+
+    return number
 
 
 def add(verbs: Verbs) -> None:
@@ -40,9 +51,9 @@ def add(verbs: Verbs) -> None:
     check.set_defaults(run=verify)
     delete = verbs.add_parser("delete", help="delete expired backups and WAL")
     delete.add_argument(
-        "--keep", type=int, metavar="N", help="keep N backups and N days (default: BACKUP_NUM_TO_RETAIN)"
+        "--keep", type=at_least(1), metavar="N", help="keep N backups and N days (default: BACKUP_NUM_TO_RETAIN)"
     )
-    delete.add_argument("--days", type=int, help="keep this many days")
+    delete.add_argument("--days", type=at_least(0), help="keep this many days")
     delete.add_argument("--earlier-versions", action="store_true", help="include those of earlier major versions")
     delete.add_argument("--confirm", action="store_true", help="delete instead of only listing")
     delete.set_defaults(run=expire)

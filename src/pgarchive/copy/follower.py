@@ -59,7 +59,7 @@ class Follower:
 
     @cached_property
     def _copy(self) -> WalArchive:
-        self._copy_variables = stores.variables_of(self._variables)
+        self._copy_variables = stores.variables_for_data(self._variables)
         return open_archive(self._copy_variables)
 
     @cached_property

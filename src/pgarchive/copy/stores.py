@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pgarchive import environment
+from pgarchive.copy.protection import missing_key
 from pgarchive.copy.state import VARIABLE
 from pgarchive.errors import AlreadyStored, ArchiveError, ConfigurationError, Refused
 from pgarchive.location import Location, locate
@@ -30,6 +31,14 @@ def variables_of(first: Mapping[str, str]) -> Mapping[str, str]:
         return {}
     copy = environment.read(Path(first[VARIABLE]))
     separate(first, copy)
+    return copy
+
+
+def variables_for_data(first: Mapping[str, str]) -> Mapping[str, str]:
+    """Like :func:`variables_of`, for writing backups or WAL. Raises ConfigurationError if the copy lacks a key."""
+    copy = variables_of(first)
+    if error := missing_key(first, copy):
+        raise error
     return copy
 
 

@@ -145,6 +145,9 @@ def _of_copy(environment: Environment, version: str) -> Mapping[str, str]:
     if bucket.partition("/")[0] == ON_THIS_MACHINE and (folder := environment.variables.get(BUCKETS_DIRECTORY)):
         name, root = "WALG_FILE_PREFIX", folder + bucket.removeprefix(ON_THIS_MACHINE)
     given = {**given, **_shared_with_copy(own, given)}
+    if name == "WALG_S3_PREFIX" and own.get("WALG_S3_SSE") == first.get("WALG_S3_SSE") == "AES256":
+        # A store with an endpoint encrypts only on request. Google and Azure always do.
+        given = {"WALG_S3_SSE": "AES256", **given}
     found = _passed_on(environment, given, name, f"{root}/spilo/{environment.scope}{suffix}/wal/{version}")
     found |= {record.CLUSTER: first[record.CLUSTER], record.UID: uid_in(suffix)}
     found["BACKUP_NUM_TO_RETAIN"] = given.get("BACKUP_NUM_TO_RETAIN") or first["BACKUP_NUM_TO_RETAIN"]

@@ -48,6 +48,8 @@ VOLUME = {"name": "a", "mountPath": "/a", "volumeSource": {"emptyDir": {}}}
         ({"users": {"zalando": [], "admin": []}}, {}, "spec.users.admin"),
         ({"databases": {"foo": "unknown"}}, {}, "spec.databases.foo"),
         ({"env": [{"name": "BACKUP_NUM_TO_RETAIN", "value": "2 weeks"}]}, {}, "spec.env[0].value"),
+        ({"env": [{"name": "BACKUP_NUM_TO_RETAIN", "value": "0"}]}, {}, "spec.env[0].value"),
+        ({"env": [{"name": "COPY_BACKUP_NUM_TO_RETAIN", "value": "0"}]}, {}, "spec.env[0].value"),
         (
             {"env": [{"name": "A", "value": "a"}, {"name": "BACKUP_SCHEDULE", "value": "daily"}]},
             {},
@@ -133,6 +135,33 @@ def test_a_protection_of_the_archive_that_is_not_supported(variables: list[dict[
     assert [path for path, _ in found] == said
     assert [path for path, _ in warnings(minimal(env=[ENVELOPE]), CONFIG)] == ["spec.env[0].value"]
     assert "secret" not in str(found)
+
+
+KMS = {"WALG_S3_SSE_KMS_ID": "arn"}
+
+
+@pytest.mark.parametrize(
+    ("variables", "destination", "is_refused"),
+    [
+        ({}, "s3://far", False),
+        ({"WALG_S3_SSE": "AES256"}, "gs://far", False),
+        (KMS, "s3://far", True),
+        ({"WALG_S3_SSE": "aws:kms"}, "s3://far", True),
+        ({"WALG_S3_SSE_C": "k" * 32}, "s3://far", True),
+        ({**KMS, "COPY_WALG_S3_SSE": "AES256"}, "s3://far", True),
+        ({**KMS, "COPY_WALG_S3_SSE_KMS_ID": "other"}, "s3://far", False),
+        ({**KMS, "COPY_WALG_S3_SSE_KMS_ID": "other"}, "gs://far", True),
+        ({**KMS, "WALG_LIBSODIUM_KEY": "k" * 32}, "gs://far", False),
+        ({**KMS, "WALG_LIBSODIUM_KEY": "k" * 32, "PGARCHIVE_EARLIER_KEY_0": "none"}, "gs://far", True),
+        ({**KMS, "COPY_PGARCHIVE_WITHOUT_KEY": "true"}, "gs://far", False),
+    ],
+)
+def test_a_second_store_needs_a_key_like_the_first(
+    variables: dict[str, str], destination: str, is_refused: bool
+) -> None:
+    env = [{"name": name, "value": value} for name, value in variables.items()]
+    document = minimal(env=env, backup={"destination": "s3://near", "copy": {"destination": destination}})
+    assert [path for path, _ in warnings(document, CONFIG)] == ["spec.backup.copy"] * is_refused
 
 
 def test_a_directory_that_the_operators_bucket_overrides() -> None:

@@ -7,7 +7,9 @@ from typing import Any
 
 import pytest
 
+from pgarchive.copy.protection import missing_key
 from pgarchive.environment import read
+from pgarchive.location import locate
 from pgherd_instance.config.environment import parse
 from pgherd_instance.config.wal_environment import CLONE, COPY, OWN, STANDBY, directory, has_directory, variables, write
 from tests.pgherd_instance.environments import A, B, C
@@ -53,6 +55,17 @@ def test_the_copy_inherits_the_keys_and_the_retention_but_no_address_or_credenti
         **keys,
     }
     assert variables(parse(WITH_COPY), OWN, "17") == variables(parse(B), OWN, "17")
+
+
+def test_a_copy_with_an_endpoint_is_encrypted_if_the_first_store_is() -> None:
+    pod = {**WITH_COPY, "COPY_AWS_ENDPOINT": "https://far", "WALG_S3_SSE": "AES256"}
+    assert "server_side_encryption" in locate(variables(parse(pod), COPY, "17")).options
+    chosen = {**pod, "COPY_WALG_DISABLE_S3_SSE": "true"}
+    assert "server_side_encryption" not in locate(variables(parse(chosen), COPY, "17")).options
+
+    for given, is_refused in (({}, True), ({"COPY_PGARCHIVE_WITHOUT_KEY": "true"}, False)):
+        environment = parse({**pod, "WALG_S3_SSE_KMS_ID": "arn", **given})
+        assert bool(missing_key(*(variables(environment, one, "17") for one in (OWN, COPY)))) == is_refused
 
 
 def test_a_copy_without_credentials_uses_the_identity_of_the_pod() -> None:

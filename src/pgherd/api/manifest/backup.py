@@ -78,7 +78,7 @@ class Bucket(ApiModel):
 
 
 class Copy(Bucket):
-    """A second store for the archive. It inherits the encryption keys, but no address or credential."""
+    """A second store for the archive. It inherits the libsodium or PGP key, but no address or credential."""
 
     destination: Destination
     """`s3://BUCKET`, `gs://BUCKET` or `azure://CONTAINER`, optionally with a path. The copy is below it, in

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgarchive import protection
+from pgarchive.copy.protection import missing_key
 from pgarchive.numbers import SCHEDULE, problem, retention_days
+from pgherd.api.manifest.backup import COPY
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.pods.archive_environment import backup_environment
@@ -42,7 +44,7 @@ def variables(ctx: Context) -> Iterator[FieldWarning]:
         written = own.get(name)
         path = f"variable {name} of the pods" if written is None else f"spec.env[{written}].value"
         path = fields.get(name, path)
-        if value and (error := problem(name, str(value))):
+        if value and (error := problem(name.removeprefix(COPY), str(value))):
             fault = Fault(path, f"cannot be used for {name}", error.fix, shown(value))
             yield FieldWarning("BackupSetting", fault, skips=True)
         # No message shows the value: it may be a key.
@@ -71,9 +73,18 @@ def image(ctx: Context) -> Iterator[FieldWarning]:
 
 
 def second_store(ctx: Context) -> Iterator[FieldWarning]:
-    """Another path in the first archive's bucket works, but protects against little."""
+    """The pods refuse a copy without a key. Another path in the first bucket works, but protects against little."""
     backup = ctx.postgresql.spec.backup
-    if backup is not None and (copy := backup.copy_) is not None and copy.root == backup.root:
+    if backup is None or (copy := backup.copy_) is None:
+        return
+    # A value from a Secret is unknown here, and counts as set.
+    first = {
+        str(entry["name"]): str(entry.get("value", "valueFrom" in entry or "")) for entry in postgres_environment(ctx)
+    }
+    of_copy = {name.removeprefix(COPY): value for name, value in first.items() if name.startswith(COPY)}
+    if error := missing_key(first, of_copy):
+        yield FieldWarning("BackupSetting", Fault(error.variable, error.problem, error.fix), skips=True)
+    if copy.root == backup.root:
         lost, fix = "is in the bucket of the first archive, and is lost with it", "choose another provider or account"
         yield FieldWarning("BackupSetting", Fault("spec.backup.copy.destination", lost, fix, shown(copy.destination)))
 

@@ -63,7 +63,7 @@ def main(arguments: Sequence[str]) -> int:
 
 def run(variables: Mapping[str, str], data: Path, state: State) -> None:
     """Complete the copy, and record what it can restore. Raises ArchiveError, OSError."""
-    of_copy = stores.variables_of(variables)
+    of_copy = stores.variables_for_data(variables)
     first, copy = open_archive(variables, PATIENCE), open_archive(of_copy, PATIENCE)
     retained = base_backups.settings_of(of_copy).retained
     policy = retention.Policy.of_number_to_retain(retained) if retained else None

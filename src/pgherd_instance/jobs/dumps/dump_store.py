@@ -113,7 +113,7 @@ def outdated(retention: str, dumps: Sequence[int]) -> list[int]:
         return []
     days = retention_days(retention)
     if days is None:
-        logger.warning("all dumps are kept: a retention is a number of days, weeks, months or years, not %s", retention)
+        logger.warning("all dumps are kept: a retention is 1 or more days, weeks, months or years, not %s", retention)
         return []
     oldest = time.time() - days * 86400
     return [timestamp for timestamp in sorted(dumps)[:-1] if timestamp < oldest]

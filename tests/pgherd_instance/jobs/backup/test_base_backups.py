@@ -101,6 +101,8 @@ def test_an_up_to_date_replica_takes_the_backup(
 def test_unusable_settings_delete_nothing_and_stop_no_backup() -> None:
     assert settings_of({"BACKUP_NUM_TO_RETAIN": " 7 ", "BACKUP_SCHEDULE": "@daily"}) == Settings("0 0 * * *", 7)
     assert settings_of({}) == Settings(SCHEDULE, 5)
+    zero = settings_of({"BACKUP_NUM_TO_RETAIN": "0"})
+    assert (zero.retained, zero.problem.endswith("all backups are kept")) == (None, True)
     found = settings_of({"BACKUP_NUM_TO_RETAIN": "2 weeks", "BACKUP_SCHEDULE": "at noon"})
     assert (found.schedule, found.retained) == (SCHEDULE, None)
     assert "BACKUP_NUM_TO_RETAIN is '2 weeks'; write a whole number without a unit" in found.problem

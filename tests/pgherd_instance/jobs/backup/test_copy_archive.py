@@ -25,7 +25,7 @@ from pgarchive import backup, environment, holds, tails, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.choose import Impossible, Target
-from pgarchive.copy.state import VARIABLE, State
+from pgarchive.copy.state import FOLLOWER, VARIABLE, State
 from pgarchive.copy.watch import CopyWatch
 from pgarchive.names import BackupName
 from pgarchive.ownership import guard, heartbeat, record
@@ -431,3 +431,13 @@ def test_an_overlapping_copy_is_named_and_does_not_disturb_the_first_archive(ser
         leader.back_up()
         assert leader.compare() == 1
         assert "spec.backup.copy.destination overlaps" in leader.state.problem("comparison")
+
+
+def test_a_copy_without_a_key_like_that_of_the_first_store_gets_no_data(servers: Servers) -> None:
+    stores = (servers.variables("s3", path()), servers.variables("azure", path()))
+    with running(*stores, WALG_S3_SSE_KMS_ID="arn", WALG_LIBSODIUM_KEY="") as leader:
+        leader.commit(switch=True)
+        assert leader.compare() == 1
+        eventually(lambda: "lacks a key" in leader.state.problem(FOLLOWER), "the follower refuses too")
+        assert "COPY_PGARCHIVE_WITHOUT_KEY=true" in leader.problem
+        assert stored_bytes(leader.copy, "basebackups_005", "wal_005") == {}
