@@ -17,6 +17,7 @@ import threading
 from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
+from datetime import datetime
 from itertools import compress, groupby, takewhile
 from pathlib import Path
 from typing import BinaryIO
@@ -164,7 +165,12 @@ class WalArchive:
 
     def has(self, name: str) -> bool:
         """True if this file is archived. Raises Unavailable."""
-        return any(self._store.stat(stored) for stored in self._codec.names(f"{WAL_DIRECTORY}/{name}"))
+        return self.archived_at(name) is not None
+
+    def archived_at(self, name: str) -> datetime | None:
+        """Return the store's time of this file, or None if it is not archived. Raises Unavailable."""
+        found = filter(None, map(self._store.stat, self._codec.names(f"{WAL_DIRECTORY}/{name}")))
+        return next((stored.modified for stored in found), None)
 
     def has_wal(self, timeline: int) -> bool:
         """True if the archive has a segment or a tail of this timeline. Raises Unavailable."""

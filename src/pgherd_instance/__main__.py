@@ -39,6 +39,7 @@ COMMANDS = {
     "from-archive": "pgherd_instance.jobs.copy.from_archive:main",
     "recover": "pgherd_instance.jobs.copy.recover:main",
     "replay-tail": "pgherd_instance.jobs.promotion:main",
+    "delayed-fetch": "pgherd_instance.jobs.delayed_fetch:main",
     "find-stop": "pgherd_instance.jobs.find_stop:main",
     "begin-timeline": "pgherd_instance.generations.timelines:main",
     "upgrade": "pgherd_instance.jobs.earlier_commands:upgrade",

@@ -39,6 +39,7 @@ class Cause(StrEnum):
     SUSPENDED = "suspended"
     PAUSED = "paused"
     DELAYED = "delayed"
+    NO_MARKER = "no marker"
     CONFLICT = "conflict"
     BEHIND = "behind"
     TOO_FEW_AWAITED = "too few awaited"
@@ -51,6 +52,7 @@ class Stage(StrEnum):
 
     RECEIVE = "receive"
     REPLAY = "replay"
+    DELAY = "delay"
     COMMIT = "commit"
 
 

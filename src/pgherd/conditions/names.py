@@ -95,6 +95,7 @@ class Reason(StrEnum):
     SINGLE_MEMBER = "SingleMember"
     NOT_RECEIVING = "NotReceiving"
     NOT_REPLAYING = "NotReplaying"
+    NOT_DELAYED = "NotDelayed"
     NOT_SYNCHRONOUS = "NotSynchronous"
     TWO_WRITERS = "TwoWriters"
     ENOUGH = "Enough"

@@ -189,6 +189,7 @@ CONDITIONS: Mapping[str, Description] = {
                 ACTION, "a member gets no current WAL; the message says since when, why, and how to fix it"
             ),
             Reason.NOT_REPLAYING: Meaning(ACTION, "a member does not apply the WAL that it gets"),
+            Reason.NOT_DELAYED: Meaning(ACTION, "a delayed standby would replay DROP DATABASE at once"),
             Reason.NOT_SYNCHRONOUS: Meaning(
                 ACTION, "commits wait for fewer replicas than declared, or for one that is not connected"
             ),

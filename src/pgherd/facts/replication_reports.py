@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import msgspec
 
 from pgherd.facts.members import Member, MemberRole
-from pgjobs.replication import TAG, Fault, Mode, Report
+from pgjobs.replication import TAG, Fault, Mode, Report, Stage
 
 
 def replication_report(member: Member | None) -> Report | None:
@@ -41,7 +41,7 @@ def data_age(leader: Member | None, now: float) -> float | None:
     report = replication_report(leader)
     if leader is None or report is None:
         return None
-    if report.fault:
+    if report.fault and report.fault.stage != Stage.DELAY:
         return max(0.0, now - report.complete_until)
     keeps_up = report.mode == Mode.ARCHIVE or (report.mode == Mode.STREAM and leader.state == "streaming")
     return 0.0 if keeps_up else None

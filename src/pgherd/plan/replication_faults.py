@@ -67,6 +67,11 @@ _EXPLANATIONS: Mapping[str, _Explanation] = {
         "remove it with ALTER SYSTEM RESET or patronictl edit-config, and run pgherd restart {cluster} {member}",
         "with spec.standby.delay, add the source's archive or wait for the delay; without it, remove the setting",
     ),
+    Cause.NO_MARKER: _Explanation(
+        "it cannot commit on its source, and no other commit holds its replay back",
+        "follow a primary that lets the replication role log in to the database postgres, or run SELECT txid_current() "
+        "on the primary each minute",
+    ),
     Cause.CONFLICT: _Explanation(
         "a query blocks the replay", "end the long transactions on {member}, or lower max_standby_streaming_delay"
     ),
@@ -80,6 +85,7 @@ _EXPLANATIONS: Mapping[str, _Explanation] = {
 _SYMPTOMS: Mapping[str, str] = {
     Stage.RECEIVE: "does not receive current WAL",
     Stage.REPLAY: "does not replay current WAL",
+    Stage.DELAY: "would replay DROP DATABASE without its delay",
     Stage.COMMIT: "does not replicate synchronously",
 }
 

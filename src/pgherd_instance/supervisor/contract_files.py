@@ -47,6 +47,10 @@ SCRIPTS: Mapping[str, str] = {
     "transfer.sh": "transfer",
 }
 RESTORE = "restore_command.sh"
+FETCH = """grep -qs ^recovery_min_apply_delay postgresql.conf &&
+    exec {python} -m pgherd_instance delayed-fetch "$@"
+exec {python} -m pgarchive wal-fetch "$@\""""
+"""PostgreSQL runs it in the data directory. A server without a delay does not wait for the import of a driver."""
 ENVDIR = """for file in "$1"/*; do IFS= read -r value < "$file"; export "${file##*/}=$value"; done
 shift; exec "$@\""""
 """A minimal ``envdir``: exports the variables in a directory, then runs a command."""
@@ -179,7 +183,7 @@ def write_scripts(directory: Path) -> None:
     """Write the contract's scripts, and the SQL that ``pgextwlist`` runs after CREATE EXTENSION (spec instance 1.8)."""
     for name, command in SCRIPTS.items():
         _program(directory / name, f'exec {shlex.quote(sys.executable)} -m pgherd_instance {command} "$@"')
-    _program(directory / RESTORE, f'exec {shlex.quote(sys.executable)} -m pgarchive wal-fetch "$@"')
+    _program(directory / RESTORE, FETCH.format(python=shlex.quote(sys.executable)))
     _write(
         directory / "inplace_upgrade.py", UPGRADE.format(python=sys.executable, path=os.environ.get("PYTHONPATH", ""))
     )

@@ -24,6 +24,7 @@ KIND = ConditionType.REPLICATING
 _FAULTS: Mapping[str, Reason] = {
     Stage.RECEIVE: Reason.NOT_RECEIVING,
     Stage.REPLAY: Reason.NOT_REPLAYING,
+    Stage.DELAY: Reason.NOT_DELAYED,
     Stage.COMMIT: Reason.NOT_SYNCHRONOUS,
 }
 

@@ -7,6 +7,8 @@ import msgspec
 from pgjobs.replication import Cause
 from pgjobs.writer import SECOND_WRITER
 
+WITHHOLDING = "pgherd delayed fetch"
+"""The ``application_name`` of a ``restore_command`` that waits for the delay."""
 # A receiver also says "streaming" for a moment at each attempt that the source refuses, so a young one does not count.
 QUERY = f"""
 SELECT json_build_object(
@@ -21,6 +23,9 @@ SELECT json_build_object(
     'is_paused', CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END,
     'has_target', current_setting('recovery_target_time') || current_setting('recovery_target_lsn') <> '',
     'delay', current_setting('recovery_min_apply_delay'),
+    'delay_seconds', extract(epoch FROM current_setting('recovery_min_apply_delay')::interval),
+    'is_withheld', EXISTS (SELECT FROM pg_stat_activity JOIN pg_roles ON oid = usesysid
+        WHERE application_name = '{WITHHOLDING}' AND rolsuper),
     'conninfo', current_setting('primary_conninfo'),
     'startup', (
         SELECT json_build_object('pid', pid, 'wait', concat_ws(':', wait_event_type, wait_event))
@@ -69,6 +74,8 @@ class Reading(msgspec.Struct, frozen=True, kw_only=True):
     is_paused: bool = False
     has_target: bool = False
     delay: str = "0"
+    delay_seconds: float = 0.0
+    is_withheld: bool = False
     conninfo: str = ""
     startup: Startup | None = None
     receiver: Receiver | None = None
@@ -89,7 +96,7 @@ class Reading(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_delaying(self) -> bool:
-        return self.wait.endswith("RecoveryApplyDelay")
+        return self.is_withheld or self.wait.endswith("RecoveryApplyDelay")
 
 
 class Offer(msgspec.Struct, frozen=True, tag=True):

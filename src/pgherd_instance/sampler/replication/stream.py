@@ -16,8 +16,7 @@ from pgjobs.replication import Cause
 
 LONGEST_SILENCE = 33.0
 """Seconds between two messages of a quiet source. A receiver asks for one after half of ``wal_receiver_timeout``."""
-_CONNECTION = {
-    "replication": "true",
+LOGIN = {
     "application_name": APPLICATION,
     "connect_timeout": "4",
     "tcp_user_timeout": "4000",
@@ -43,7 +42,7 @@ def ask(reading: Reading, leader: Mapping[str, str] | None, logged: str) -> Offe
     if not reading.conninfo:
         return Obstacle(Cause.NO_STREAM, "primary_conninfo is empty")
     try:
-        conninfo = make_conninfo(reading.conninfo, **_CONNECTION, **(leader or {}))
+        conninfo = make_conninfo(reading.conninfo, **LOGIN, replication="true", **(leader or {}))
     except psycopg.Error:
         return Obstacle(Cause.NO_STREAM, "primary_conninfo is malformed")  # the error could quote a password
     try:

@@ -105,8 +105,10 @@ class Verdict:
         self._report = Report(Mode.PRIMARY, fault, second_writer=self._second_writer)
         return self._report
 
-    def of_follower(self, reading: Reading, cluster: Cluster, answer: Offer | Obstacle, now: float) -> Report:
-        """``answer`` is that of the source that :func:`mode_of` names."""
+    def of_follower(
+        self, reading: Reading, cluster: Cluster, answer: Offer | Obstacle, now: float, unmarked: Obstacle | None = None
+    ) -> Report:
+        """``answer`` is that of the source that :func:`mode_of` names. ``unmarked`` is that of a delay's marker."""
         mode, is_held = mode_of(reading, cluster), _is_held(reading, cluster)
         answer = self._unless_silent(answer, now)
         if mode is Mode.ARCHIVE and is_held and isinstance(answer, Offer):
@@ -118,9 +120,13 @@ class Verdict:
 
         fault = self._fault(Stage.RECEIVE, _receive_obstacle(reading, answer), now)
         fault = fault or self._fault(Stage.REPLAY, _own_obstacle(reading) or Obstacle(Cause.BEHIND), now)
+        # WAL from the archive is withheld without a marker.
+        unmarked = unmarked if reading.receiver else None
+        self._progress[Stage.DELAY].note(0, unmarked or Offer(0), now)
         if fault or receiving.proved:
-            replays_late = cluster.is_delayed or reading.has_target
-            self._report = Report(mode, fault, self._complete_until(reading, mode, fault), replays_late)
+            replays_late, until = cluster.is_delayed or reading.has_target, self._complete_until(reading, mode, fault)
+            fault = fault or (self._fault(Stage.DELAY, unmarked, now) if unmarked else None)
+            self._report = Report(mode, fault, until, replays_late)
         return self._report
 
     def _unless_silent(self, answer: Offer | Obstacle, now: float) -> Offer | Obstacle:

@@ -16,6 +16,7 @@ import msgspec
 from pgarchive.names import is_segment
 from pgherd_instance.sampler import files
 from pgherd_instance.sampler.replication import stream
+from pgherd_instance.sampler.replication.marker import Marker
 from pgherd_instance.sampler.replication.reading import QUERY, Obstacle, Offer, Reading
 from pgherd_instance.sampler.replication.verdict import ArchiveActivity, Verdict, mode_of
 from pgherd_instance.sampler.server import Connection, Unavailable
@@ -38,6 +39,7 @@ class Watch:
         self._data, self._recent, self._archive, self._logged = data, recent, archive, logged
         self._readings: queue.Queue[Reading] = queue.Queue(maxsize=1)
         self._verdict, self._activity = Verdict(), ArchiveActivity()
+        self._marker = Marker()
         self._role: object = None
         self._archive_answer: Offer | Obstacle | None = None
         self._archive_asked = 0.0
@@ -68,6 +70,7 @@ class Watch:
         if not cluster.leads and cluster.leader is None:
             return Report(Mode.CHECKING)
         reading = msgspec.structs.replace(reading, suspended=_suspended(reading))
+        unmarked = self._marker.renew(reading, now) if cluster.is_delayed else None
         if mode_of(reading, cluster) is Mode.STREAM:
             answer = stream.ask(reading, cluster.leader, self._logged())
             if isinstance(answer, Obstacle) and answer.cause == Cause.NO_STREAM and (self._data / KEPT_END).exists():
@@ -78,7 +81,7 @@ class Watch:
                 self._recent_archive_answer(reading, now)
         else:
             answer = self._recent_archive_answer(reading, now)
-        report = self._verdict.of_follower(reading, cluster, answer, now)
+        report = self._verdict.of_follower(reading, cluster, answer, now, unmarked)
         may_archive = cluster.follows_archive and self._activity.may_be_written(now)
         return msgspec.structs.replace(report, source_may_archive=may_archive)
 

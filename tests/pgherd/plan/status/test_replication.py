@@ -78,6 +78,7 @@ def test_a_standby_says_since_when_and_why_it_gets_no_wal() -> None:
         ([PRIMARY, reporting(REPLICA, "checking")], "True AsWanted"),
         ([PRIMARY, reporting(REPLICA.but(state="running"))], "Unknown Unknown"),
         ([PRIMARY, failing(REPLICA, "of a later release", "replay")], "False NotReplaying"),
+        ([PRIMARY, failing(REPLICA, "no marker", "delay")], "False NotDelayed"),
         ([failing(LEADER, Cause.UNREACHABLE), reporting(REPLICA)], "True AsWanted"),  # from before its promotion
         ([PRIMARY, REPLICA.but(tags={"replication": "a user's tag"})], "Unknown NotChecked"),
         ([PRIMARY, REPLICA.but(state="running")], "False NotReceiving"),

@@ -5,12 +5,18 @@ from __future__ import annotations
 import pytest
 
 from tests.support.platform.platforms import eventually
+from tests.support.stores.object_stores import Servers
 from tests.system.e2e.commands import command, done, pgherd
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
 NOW = """SELECT to_char(clock_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US+00:00')"""
 ROWS = "SELECT count(*) FROM orders"
+IS_DELAYING = "SELECT wait_event = 'RecoveryApplyDelay' FROM pg_stat_activity WHERE backend_type = 'startup'"
+IS_WITHHELD = "SELECT true FROM pg_stat_activity WHERE application_name = 'pgherd delayed fetch'"
+NEXT_TRANSACTION = "SELECT txid_snapshot_xmax(txid_current_snapshot())"
+MAY_CONNECT = "SELECT has_database_privilege('standby', 'postgres', 'CONNECT')"
+IDLE = {"numberOfInstances": 1, "postgresql": {"version": "18", "parameters": {"autovacuum": "off"}}}
 
 
 @pytest.mark.parametrize("version", ["12", "18"])
@@ -62,20 +68,69 @@ def test_it_is_promoted_before_the_mistake(shared, new_cluster, version):
     eventually(lambda: standby.ask(ROWS, standby.pods()[replica]["status"]["podIP"]) == 3, "a new member follows")
 
 
-def test_a_database_that_was_dropped_at_once_is_named(new_cluster):
-    """No commit waits for the delay, so nothing holds the drop back."""
-    source = new_cluster().create(
-        numberOfInstances=1, postgresql={"version": "18", "parameters": {"autovacuum": "off"}}
-    )
+def test_a_database_of_an_idle_source_outlasts_its_drop(new_cluster):
+    source = new_cluster().create(**IDLE)
     source.wait_settled(members=1)
     with source.connect() as session:
         session.execute("CREATE DATABASE crm")
+        assert source.ask(MAY_CONNECT)
+        session.execute("REVOKE CONNECT ON DATABASE postgres FROM PUBLIC")
     standby = new_cluster().create(numberOfInstances=1, standby={"standby_host": source.name, "delay": "1h"})
-    standby.wait_settled(members=1)
-    eventually(lambda: standby.ask("SHOW recovery_min_apply_delay") == "1h", "the delay applies")
+    eventually(lambda: "without its delay" in standby.condition("Replicating").get("message", ""), "the risk is named")
+
+    with source.connect() as session:
+        session.execute("GRANT CONNECT ON DATABASE postgres TO standby")
+    granted = source.ask(NEXT_TRANSACTION)
+    eventually(lambda: source.ask(NEXT_TRANSACTION) > granted, "the standby commits on the source")
+    eventually(lambda: standby.condition("Replicating")["status"] == "True", "the fault ends")
+    # Only markers are left to hold the replay back.
+    standby.change(standby={"delay": "1s"})
+    eventually(lambda: standby.ask(MAY_CONNECT), "the grant is replayed")
+    standby.change(standby={"delay": "1h"})
+    eventually(lambda: standby.ask("SHOW recovery_min_apply_delay") == "1h", "the delay applies again")
+    eventually(lambda: standby.ask(IS_DELAYING), "a marker waits")
+
     before = source.ask(NOW)
     with source.connect() as session:
         session.execute("DROP DATABASE crm")
-    eventually(lambda: standby.ask("SELECT min(datconnlimit) FROM pg_database") == -2, "the drop is replayed")
+    position = source.ask("SELECT pg_current_wal_flush_lsn()::text")
+    eventually(lambda: standby.ask(f"SELECT pg_last_wal_receive_lsn() >= '{position}'"), "the drop has arrived")
     standby.change(standby={"stop_at": before})
-    eventually(lambda: "it has lost crm" in standby.condition("Ready")["message"], "the status names the database")
+    eventually(lambda: "has stopped before" in standby.condition("Ready")["message"], "the replay stops")
+    assert standby.ask("SELECT true", database="crm")
+
+
+def test_a_drop_in_the_archive_waits_until_the_promotion(shared, new_cluster):
+    with Servers(shared.own_address) as servers:
+        variables = servers.variables("s3", "source")
+        source = new_cluster().create(**IDLE, env=[{"name": name, "value": value} for name, value in variables.items()])
+        source.wait_settled(members=1)
+        with source.connect() as session:
+            session.execute("CREATE DATABASE crm")
+            session.execute("SELECT pg_switch_wal()")
+        section = {"s3_wal_path": variables.pop("WALG_S3_PREFIX")}
+        env = [{"name": f"STANDBY_{name}", "value": value} for name, value in variables.items()]
+        standby = new_cluster().create(numberOfInstances=1, standby=section, env=env)
+        standby.wait_settled(members=1)
+        exists = "SELECT count(*) FROM pg_database WHERE datname = 'crm' AND datconnlimit = -1"
+        with source.connect() as session:
+            session.execute("CHECKPOINT")
+            ((end,),) = session.execute("SELECT pg_switch_wal()::text")
+        eventually(lambda: standby.ask(f"SELECT pg_last_wal_replay_lsn() >= '{end}'"), "no commit is left to wait")
+        standby.change(standby={"delay": "1h"})
+        eventually(lambda: standby.ask("SHOW recovery_min_apply_delay") == "1h", "the delay applies")
+
+        with source.connect() as session:
+            session.execute("DROP DATABASE crm")
+            session.execute("SELECT pg_switch_wal()")
+        eventually(lambda: standby.ask(IS_WITHHELD), "the file with the drop waits")
+        assert standby.ask(exists) == 1
+
+        pods = standby.uids()
+        shared.api.call("DELETE", f"{standby.core}/pods/{standby.name}-0")
+        eventually(lambda: standby.uids() not in ({}, pods) and standby.ask(IS_WITHHELD), "it waits in a new pod too")
+        eventually(lambda: standby.condition("Replicating")["status"] == "True", "waiting is no fault")
+        assert standby.ask(exists) == 1
+
+        assert "accepts writes" in command(shared, "promote", standby.name, "--force")
+        assert standby.ask(exists) == 0
