@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+
 import pytest
 
 from tests.support.platform.platforms import eventually
@@ -110,7 +112,14 @@ def test_a_drop_in_the_archive_waits_until_the_promotion(shared, new_cluster):
             session.execute("SELECT pg_switch_wal()")
         section = {"s3_wal_path": variables.pop("WALG_S3_PREFIX")}
         env = [{"name": f"STANDBY_{name}", "value": value} for name, value in variables.items()]
-        standby = new_cluster().create(numberOfInstances=1, standby=section, env=env)
+        standby = new_cluster()
+        for role in ("postgres", "standby"):
+            metadata = {"name": f"{role}.{standby.name}.credentials.postgresql.acid.zalan.do"}
+            data = {"username": role, "password": source.password(role)}
+            data = {key: base64.b64encode(value.encode()).decode() for key, value in data.items()}
+            secret = {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data}
+            shared.api.call("POST", f"{standby.core}/secrets", secret)
+        standby.create(numberOfInstances=1, standby=section, env=env)
         standby.wait_settled(members=1)
         exists = "SELECT count(*) FROM pg_database WHERE datname = 'crm' AND datconnlimit = -1"
         with source.connect() as session:
@@ -134,3 +143,21 @@ def test_a_drop_in_the_archive_waits_until_the_promotion(shared, new_cluster):
 
         assert "accepts writes" in command(shared, "promote", standby.name, "--force")
         assert standby.ask(exists) == 0
+
+
+def test_a_database_that_was_dropped_at_once_is_named(new_cluster):
+    """Without the sampler, no commit waits for the delay, so nothing holds the drop back."""
+    source = new_cluster().create(**IDLE)
+    source.wait_settled(members=1)
+    with source.connect() as session:
+        session.execute("CREATE DATABASE crm")
+    env = [{"name": "PGHERD_SAMPLER", "value": "false"}]
+    standby = new_cluster().create(numberOfInstances=1, env=env, standby={"standby_host": source.name, "delay": "1h"})
+    standby.wait_settled(members=1)
+    eventually(lambda: standby.ask("SHOW recovery_min_apply_delay") == "1h", "the delay applies")
+    before = source.ask(NOW)
+    with source.connect() as session:
+        session.execute("DROP DATABASE crm")
+    eventually(lambda: standby.ask("SELECT min(datconnlimit) FROM pg_database") == -2, "the drop is replayed")
+    standby.change(standby={"stop_at": before})
+    eventually(lambda: "it has lost crm" in standby.condition("Ready")["message"], "the status names the database")
