@@ -11,7 +11,7 @@ import logging
 import os
 import time
 from collections.abc import Sequence
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import psycopg
@@ -20,11 +20,12 @@ from psycopg import pq
 from pgarchive import __main__ as pgarchive
 from pgarchive.archiver.service import PATIENCE_OF_STANDBY
 from pgarchive.errors import ArchiveError
-from pgarchive.names import is_segment
+from pgarchive.names import Segment, is_segment, parse_lsn
 from pgarchive.wal import open_archive
-from pgherd_instance.postgres import connection, sessions
+from pgherd_instance.postgres import connection, data_directory, sessions
+from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.sampler.replication.reading import WITHHOLDING
-from pgherd_instance.supervisor import pause
+from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 
@@ -37,7 +38,8 @@ DELAY = "SELECT current_setting('recovery_min_apply_delay')::interval"
 def main(arguments: Sequence[str]) -> int:
     """Return the exit status of ``pgarchive wal-fetch``."""
     name, target = arguments
-    if is_segment(name) and Path(target).name == FOR_REPLAY and _may_wait():
+    layout = InstanceLayout.configured(connection.patroni())
+    if is_segment(name) and Path(target).name == FOR_REPLAY and _is_following(layout.data):
         try:
             archive = open_archive(os.environ)
             archive.require_answer(PATIENCE_OF_STANDBY)
@@ -45,35 +47,47 @@ def main(arguments: Sequence[str]) -> int:
         except (ArchiveError, OSError) as error:
             logger.warning("cannot fetch %s: %s", name, error)
             return 1
-        if archived is None:
+        if archived is None or not _await_delay(layout, name, archived):
             return 1
-        _await_delay(archived)
     return pgarchive.main(["wal-fetch", name, target])
 
 
 def _is_following(data: Path) -> bool:
     """False once a promotion has begun, which replays all WAL."""
     try:
-        is_standby = bool(json.loads((data / pause.COPY).read_text()).get("standby_cluster"))
+        is_standby = bool(json.loads((data / "patroni.dynamic.json").read_text()).get("standby_cluster"))
     except (OSError, ValueError):
         is_standby = True
     return is_standby and not (data / "promote").exists()
 
 
-def _may_wait() -> bool:
-    """False also while the server starts, because it needs WAL to become consistent."""
-    return _is_following(connection.data()) and pq.PGconn.ping(sessions.local().encode()) == pq.Ping.OK
-
-
-def _await_delay(archived: datetime) -> None:
-    """The delay is read again and again, because the user may change it meanwhile."""
-    data = connection.data()
-    while _may_wait():
+def _await_delay(layout: InstanceLayout, name: str, archived: datetime) -> bool:
+    """Return True once the segment may be replayed. The delay is read repeatedly, because the user may change it."""
+    while _is_following(layout.data):
+        if pq.PGconn.ping(sessions.local().encode()) != pq.Ping.OK:
+            # A server reads ahead while it starts, and would not become consistent if this waited.
+            return _is_needed_to_start(layout, name) or datetime.now(UTC) >= archived + _configured_delay(layout)
         try:
             with sessions.connect(sessions.local(), application_name=WITHHOLDING) as server:
-                while _is_following(data) and datetime.now(UTC) < archived + sessions.value(server, DELAY):
+                while _is_following(layout.data) and datetime.now(UTC) < archived + sessions.value(server, DELAY):
                     time.sleep(PAUSE)
-            return
+            break
         except psycopg.Error as error:
             logger.warning("cannot read the delay, so the replay waits: %s", sessions.message(error))
             time.sleep(10 * PAUSE)
+    return True
+
+
+def _is_needed_to_start(layout: InstanceLayout, name: str) -> bool:
+    """True if the data needs the segment to become consistent."""
+    control = data_directory.control(layout, layout.data)
+    if (layout.data / "backup_label").exists() or parse_lsn(control["Backup start location"]):
+        return True
+    start = Segment.parse(name, int(control["Bytes per WAL segment"])).start
+    return start < parse_lsn(control["Minimum recovery ending location"])
+
+
+def _configured_delay(layout: InstanceLayout) -> timedelta:
+    server = layout.program(major_of(layout.data), "postgres")
+    answer = run(layout, [server, "-C", "recovery_min_apply_delay", "-D", str(layout.data)])
+    return timedelta(milliseconds=int(answer.stdout))

@@ -141,7 +141,7 @@ def test_a_restore_in_place_keeps_its_slot_unused(source: Source) -> None:
     assert pod.sql(SUBSCRIPTION, JOBS) == "f|orders\n|"
     assert source.logins() == logins
     assert recorded(pod) == RECORD
-    assert in_shop(pod, REMOTE) == "public.postgres_fdw_handler|0"
+    assert in_shop(pod, REMOTE) == "postgres_fdw_handler|0"
     source.publish("INSERT INTO orders VALUES (2)")
     in_shop(pod, 'ALTER SUBSCRIPTION "Orders" ENABLE')
     wait("it subscribes again", lambda: in_shop(pod, "SELECT max(id) FROM orders") == "2", pod)
