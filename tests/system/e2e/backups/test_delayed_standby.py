@@ -142,7 +142,7 @@ def test_a_drop_in_the_archive_waits_until_the_promotion(shared, new_cluster):
         assert standby.ask(exists) == 1
 
         assert "accepts writes" in command(shared, "promote", standby.name, "--force")
-        assert standby.ask(exists) == 0
+        eventually(lambda: standby.ask(exists) == 0, "the promotion has replayed the drop")
 
 
 def test_a_database_that_was_dropped_at_once_is_named(new_cluster):
