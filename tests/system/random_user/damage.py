@@ -339,7 +339,7 @@ ROLES_AND_DATABASES = (
            sql("ALTER ROLE analyst CONNECTION LIMIT 0", "ALTER ROLE analyst CONNECTION LIMIT -1")),
     Damage("added-superuser", "analyst", sql("ALTER ROLE analyst SUPERUSER", "ALTER ROLE analyst NOSUPERUSER")),
     Damage("removed-flag", "analyst", sql("ALTER ROLE analyst NOCREATEDB")),
-    Damage("dropped-role", "analyst", sql("DROP ROLE analyst"), "pulumi/pulumi-postgresql#143"),
+    Damage("dropped-role", "analyst", sql("DROP OWNED BY analyst; DROP ROLE analyst"), "pulumi/pulumi-postgresql#143"),
     Damage("membership", "reports_", sql("REVOKE reports_reader FROM reports_writer"), needs=(with_reports,)),
     Damage("owner", "shop", sql("ALTER DATABASE shop OWNER TO postgres"), f"{CLOUDNATIVE}6305"),
     Damage("dropped-database", "reports", sql("DROP DATABASE reports (FORCE)"), f"{ZALANDO}2769", (with_reports,)),

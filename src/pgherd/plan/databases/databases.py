@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.desired.databases.databases import DesiredDatabases, desired_databases, unsupported
+from pgherd.desired.databases.databases import DesiredDatabase, DesiredDatabases, desired_databases, unsupported
+from pgherd.desired.databases.guests import Guests
 from pgherd.desired.databases.roles import DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.catalogs import CLOSED_PUBLIC_SCHEMA, Catalogs
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.access_steps import AdmitToPublicSchema
+from pgherd.plan.databases.guests import AT_ONCE
 from pgherd.plan.databases.sql_steps import AlterDatabaseOwner, CreateDatabase
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
@@ -41,7 +43,7 @@ def database_changes(databases: DesiredDatabases, roles: DesiredRoles, catalogs:
         elif existing is None and (problem := unsupported(database.locale, catalogs.major)):
             yield Blocked(f"create database/{database.name}", f"spec.databaseOptions.{database.name}: {problem}")
         elif existing is None:
-            guests = databases.guests.of(database.name) - {database.owner} if databases.guests else None
+            guests = _first_guests(databases.guests, database, catalogs) if databases.guests else None
             # The schema public can be closed only from inside.
             has_open_schema = guests is not None and catalogs.major < CLOSED_PUBLIC_SCHEMA
             yield CreateDatabase(
@@ -50,7 +52,7 @@ def database_changes(databases: DesiredDatabases, roles: DesiredRoles, catalogs:
                 owner=database.owner,
                 locale=database.locale,
                 is_closed=bool(database.locale or database.init_sql or database.has_extensions or has_open_schema),
-                guests=guests.difference(catalogs.tenants) if guests is not None else None,
+                guests=guests,
             )
         else:
             if existing.guests is not None and existing.is_entered and catalogs.major < CLOSED_PUBLIC_SCHEMA:
@@ -61,3 +63,8 @@ def database_changes(databases: DesiredDatabases, roles: DesiredRoles, catalogs:
                 owner=database.owner,
                 previous="" if existing.owner in system else existing.owner,
             )
+
+
+def _first_guests(guests: Guests, database: DesiredDatabase, catalogs: Catalogs) -> frozenset[str]:
+    """Return as many guests as one transaction admits. The next pass admits the others."""
+    return frozenset(sorted(guests.of(database.name).difference(catalogs.tenants, (database.owner,)))[:AT_ONCE])

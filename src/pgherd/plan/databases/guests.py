@@ -21,9 +21,12 @@ from pgherd.desired.poolers.settings import pooler_user
 from pgherd.facts.catalogs import Catalogs, DatabaseFacts
 from pgherd.plan.databases.access_steps import AdmitGuests
 
+AT_ONCE = 1000
+"""Grants per transaction. Each locks its role, and the server's lock table is small."""
+
 
 def guest_changes(ctx: Context, catalogs: Catalogs, roles: frozenset[str]) -> Iterator[AdmitGuests]:
-    """Yield a step for each database that differs. ``roles`` exist, or this plan creates them."""
+    """Yield the steps for each database that differs. ``roles`` exist, or this plan creates them."""
     guests = desired_guests(ctx)
     owners = {one.name: one.owner for one in desired_databases(ctx, desired_roles(ctx)).databases if one.owner in roles}
     existing = roles | catalogs.unread_roles
@@ -45,14 +48,19 @@ def guest_changes(ctx: Context, catalogs: Catalogs, roles: frozenset[str]) -> It
             if name in named_databases(ctx) and not prepared_databases(ctx).faults:
                 revoked |= extra & named_roles(ctx)
         granted, revoked = granted.difference(catalogs.tenants), (revoked & existing) - {database.owner}
-        if granted or revoked:
-            yield AdmitGuests(
-                reason="it is closed to PUBLIC, and the manifest says who may connect",
-                database=name,
-                granted=granted,
-                revoked=revoked,
-                recorded=((database.guests & existing) | granted) - revoked,
-            )
+        yield from _steps(name, (database.guests & existing) - revoked, sorted(granted), revoked)
+
+
+def _steps(database: str, kept: frozenset[str], granted: list[str], revoked: frozenset[str]) -> Iterator[AdmitGuests]:
+    """Yield the grants in batches. The first one also revokes."""
+    for start in range(0, len(granted) or bool(revoked), AT_ONCE):
+        yield AdmitGuests(
+            reason="it is closed to PUBLIC, and the manifest says who may connect",
+            database=database,
+            granted=frozenset(granted[start : start + AT_ONCE]),
+            revoked=frozenset() if start else revoked,
+            recorded=kept.union(granted[: start + AT_ONCE]),
+        )
 
 
 def _admitted(database: DatabaseFacts, next_owner: str, catalogs: Catalogs) -> frozenset[str]:

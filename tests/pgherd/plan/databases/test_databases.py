@@ -15,6 +15,7 @@ from pgherd.facts.inheritance import EarlierDefault, Inheritance
 from pgherd.facts.secret import Secret
 from pgherd.plan.databases.access_steps import AdmitToPublicSchema
 from pgherd.plan.databases.databases import database_changes
+from pgherd.plan.databases.guests import AT_ONCE, guest_changes
 from pgherd.plan.databases.sql_steps import AlterDatabaseOwner, CreateDatabase
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Impact
@@ -103,3 +104,14 @@ def test_before_version_15_the_schema_public_is_closed_first_and_follows_the_own
     assert creation.is_closed
     existing = replace(old, databases={"foo": DatabaseFacts("foo", "other", guests=frozenset())})
     assert list(map(type, database_changes(desired, ROLES, existing))) == [AdmitToPublicSchema, AlterDatabaseOwner]
+
+
+def test_no_transaction_admits_more_guests_than_the_server_can_lock() -> None:
+    names = frozenset(f"u{number}" for number in range(2 * AT_ONCE + 1))
+    ctx = context({"users": {name: [] for name in ("zalando", *names)}, "databases": {"foo": "zalando"}})
+    (creation,) = database_changes(desired_databases(ctx, ROLES), ROLES, catalogs())
+    assert isinstance(creation, CreateDatabase)
+    assert len(creation.guests or ()) == AT_ONCE
+    steps = list(guest_changes(ctx, catalogs(DatabaseFacts("foo", "zalando", guests=frozenset())), names))
+    assert [len(step.granted) for step in steps] == [AT_ONCE, AT_ONCE, 1]
+    assert steps[-1].recorded == names
