@@ -15,7 +15,7 @@ from pgarchive.names import Timeline
 from pgarchive.succession.kept_data import continues
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.jobs import promotion_report
-from pgherd_instance.postgres import recovery_report
+from pgherd_instance.postgres import recovery_report, remote_access
 from pgherd_instance.postgres.data_directory import stored_identifier
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system import supervision, whole_files
@@ -28,11 +28,13 @@ _UNKNOWN, _LATER, _NONE = "may have later commits", "has later commits", "has no
 
 
 def separate(layout: VolumeLayout, conninfo: str) -> None:
-    """Disable the subscriptions of restored data, and report its origin. Raises InstanceError, psycopg.Error."""
+    """Cut restored data off from other servers, and report its origin. Raises InstanceError, psycopg.Error."""
     original, owner = VolumeOwner.read(layout.original), VolumeOwner.read(layout.owner)
     if original is None or owner is None:
         return
     is_successor = original.namespace == owner.namespace
+    if not is_successor:
+        remote_access.disable(conninfo)
     subscriptions.disable(conninfo, own_slots=is_successor)
     source = f"the cluster with uid {original.uid} in namespace {original.namespace}"
     message = f"started on restored volumes of {source}: {promotion_report.last_commit(conninfo)}"

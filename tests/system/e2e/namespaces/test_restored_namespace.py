@@ -30,6 +30,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.needs("folders")]
 
 NAME = "acid-shop"
 STORES = ("configmaps", "endpoints", "etcd")
+HAS_HANDLER = "SELECT fdwhandler <> 0 FROM pg_foreign_data_wrapper WHERE fdwname = 'postgres_fdw'"
 SUBSCRIPTION = "SELECT ARRAY[subenabled::text, subslotname] FROM pg_subscription"
 JOBS = "SELECT current_setting('pgherd.scheduled_jobs', true)"
 
@@ -53,6 +54,7 @@ def start_original(place, members=2, **spec):
     with cluster.connect() as session:
         session.execute("CREATE SUBSCRIPTION orders CONNECTION 'host=/absent' PUBLICATION orders WITH (connect=false)")
         session.execute("ALTER SUBSCRIPTION orders ENABLE")
+        session.execute("CREATE EXTENSION postgres_fdw")
     return cluster
 
 
@@ -118,6 +120,7 @@ def test_a_copy_beside_its_original_and_then_in_its_place(place, tmp_path):
     assert_has_only(copy, saved)
     assert (copy.ask(SUBSCRIPTION), copy.ask(JOBS)) == (["false", None], "off")
     assert wait_for_message(copy, "Recovered", "in namespace shop")["status"] == "True"
+    assert (copy.ask(HAS_HANDLER), original.ask(HAS_HANDLER)) == (False, True)
     assert (original.primary(), original.ask(SUBSCRIPTION), original.ask(JOBS)) == (primary, ["true", "orders"], None)
     assert namespaces_in_secrets(original) == {"shop"}
     delete_namespace(copy.api)
@@ -128,6 +131,7 @@ def test_a_copy_beside_its_original_and_then_in_its_place(place, tmp_path):
     original.wait_settled(members=2)
     assert_has_only(original, saved)
     assert (original.ask(SUBSCRIPTION), original.ask(JOBS)) == (["false", "orders"], None)
+    assert original.ask(HAS_HANDLER)
     assert wait_for_message(original, "Recovered", f"{archive} has later commits")["reason"] == "ArchiveNotReplayed"
     assert files_of(archive) == stored
 
