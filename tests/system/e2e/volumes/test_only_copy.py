@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
 from pgjobs.free_name import record_name
 from pgjobs.keys import ONLY_COPY
-from tests.support.platform.clusters import Cluster
+from tests.support.platform.clusters import Cluster, manifest
 from tests.support.platform.disasters import CLAIMS, archive_of, silence
 from tests.support.platform.platforms import Platform, eventually, platform
 from tests.system.e2e.commands import done
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-only-copy")]
 
+PLAIN: dict[str, Any] = {"patroni": None}
 ARCHIVE = {"destination": "s3://on-this-machine"}
 ROWS = "SELECT count(*) FROM orders"
 TABLES = "SELECT count(*) FROM pg_tables WHERE tablename = 'orders'"
@@ -35,6 +37,10 @@ def write(cluster: Cluster) -> None:
 def delete_unasked(cluster: Cluster) -> None:
     """Delete the resource as kubectl or a prune does, and wait for the end of the teardown."""
     cluster.api.call("DELETE", cluster.path)
+    wait_for_teardown(cluster)
+
+
+def wait_for_teardown(cluster: Cluster) -> None:
     eventually(lambda: not any(map(cluster.children, ("pods", "services", "configmaps"))), "the teardown has ended")
 
 
@@ -55,7 +61,7 @@ def wait_for_choice(cluster: Cluster, archive: object) -> None:
 
 
 def test_a_cluster_without_backups_gets_its_volumes_back(place: Platform) -> None:
-    cluster = Cluster(place.api, "acid-plain").create()
+    cluster = Cluster(place.api, "acid-plain").create(**PLAIN)
     cluster.wait_settled(members=2)
     write(cluster)
     assert cluster.condition("BackedUp")["reason"] == "NoArchive"
@@ -65,7 +71,7 @@ def test_a_cluster_without_backups_gets_its_volumes_back(place: Platform) -> Non
 
     delete_unasked(cluster)
     assert labeled(cluster) == 2
-    cluster.create().wait_settled(members=2)
+    cluster.create(**PLAIN).wait_settled(members=2)
     assert (cluster.ask(ROWS), cluster.password("foo_user")) == (500, password)
 
     delete_unasked(cluster)
@@ -74,9 +80,31 @@ def test_a_cluster_without_backups_gets_its_volumes_back(place: Platform) -> Non
 
 
 @pytest.mark.long
+def test_the_garbage_collector_takes_no_data(place: Platform) -> None:
+    """The resource has an owner, which its children inherit. They all stop at once, and member 0 is the replica."""
+    owner = place.api.call("POST", f"{place.core}/configmaps", {"metadata": {"name": "app"}})["metadata"]
+    reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "app", "uid": owner["uid"]}
+    cluster, body = Cluster(place.api, "acid-owned"), manifest("acid-owned", **PLAIN)
+    place.api.call(
+        "POST", cluster.resources, {**body, "metadata": {"name": cluster.name, "ownerReferences": [reference]}}
+    )
+    cluster.wait_settled(members=2)
+    if cluster.primary() != "acid-owned-1":
+        done(place, "switchover", cluster.name, "--yes")
+    cluster.wait_healthy()
+    write(cluster)
+    password = cluster.password("foo_user")
+    place.api.call("DELETE", f"{place.core}/configmaps/app")
+    wait_for_teardown(cluster)
+    assert labeled(cluster) == 2
+    cluster.create(**PLAIN).wait_settled(members=2)
+    assert (cluster.ask(ROWS), cluster.password("foo_user")) == (500, password)
+
+
+@pytest.mark.long
 @pytest.mark.needs("folders")
 def test_the_same_manifest_waits_beside_its_archive(place: Platform) -> None:
-    cluster = Cluster(place.api, "acid-saved").create(backup=ARCHIVE)
+    cluster = Cluster(place.api, "acid-saved").create(**PLAIN, backup=ARCHIVE)
     cluster.wait_settled(members=2)
     wait_backed_up(cluster)
     write(cluster)
@@ -85,7 +113,7 @@ def test_the_same_manifest_waits_beside_its_archive(place: Platform) -> None:
     assert not cluster.children(CLAIMS)
     assert not cluster.children("secrets")
 
-    wait_for_choice(cluster.create(backup=ARCHIVE), archive)
+    wait_for_choice(cluster.create(**PLAIN, backup=ARCHIVE), archive)
     silence(archive)
     cluster.change(backup={"recover": True})
     cluster.wait_settled(members=2)
@@ -95,7 +123,7 @@ def test_the_same_manifest_waits_beside_its_archive(place: Platform) -> None:
 @pytest.mark.long
 @pytest.mark.needs("folders")
 def test_a_person_frees_the_name_once(place: Platform) -> None:
-    spec = {"backup": ARCHIVE, "numberOfInstances": 1}
+    spec = {**PLAIN, "backup": ARCHIVE, "numberOfInstances": 1}
     cluster = Cluster(place.api, "acid-free").create(**spec)
     cluster.wait_settled(members=1)
     write(cluster)
@@ -121,7 +149,7 @@ def test_a_person_frees_the_name_once(place: Platform) -> None:
 @pytest.mark.needs("folders")
 def test_volumes_stay_if_the_archive_has_lost_its_backup(place: Platform) -> None:
     """The status still says that the cluster is backed up."""
-    spec = {"backup": ARCHIVE, "numberOfInstances": 1}
+    spec = {**PLAIN, "backup": ARCHIVE, "numberOfInstances": 1}
     cluster = Cluster(place.api, "acid-unsaved").create(**spec)
     cluster.wait_settled(members=1)
     wait_backed_up(cluster)
