@@ -45,8 +45,10 @@ def test_differences_are_repaired_or_named(new_cluster: Callable[[], Cluster]) -
         on_replica.execute("ALTER SYSTEM RESET work_mem")
 
     ignored = {"log_statement": "ddl,mod", "stats_temp_directory": "/run", "geqo_effort": "99"}
+    with cluster.connect() as on_primary:
+        on_primary.execute("ALTER ROLE zalando CREATEROLE")
     cluster.change(users={"zalando": []}, postgresql={"parameters": ignored}, clientCertificates={"foo_user": {}})
-    wait_for(cluster, "False", "nosuperuser", *ignored)
+    wait_for(cluster, "False", "add nocreaterole to spec.users.zalando", *ignored)
     cluster.wait_settled(members=2)
     assert cluster.ask("SHOW log_statement") == "ddl"
     assert "log_statement" in cluster.condition("ConfigurationValid")["message"]
@@ -54,7 +56,7 @@ def test_differences_are_repaired_or_named(new_cluster: Callable[[], Cluster]) -
     with pytest.raises(psycopg.OperationalError):
         cluster.connect(pooler, user="foo_user")
 
-    cluster.change(users={"zalando": ["nosuperuser", "nocreatedb"]}, postgresql={"parameters": dict.fromkeys(ignored)})
+    cluster.change(users={"zalando": ["nocreaterole"]}, postgresql={"parameters": dict.fromkeys(ignored)})
     wait_for(cluster, "True")
 
 
