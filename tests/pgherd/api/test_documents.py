@@ -113,7 +113,8 @@ def test_costs_are_those_that_the_planner_computes() -> None:
 def test_field_defaults_use_the_same_options_as_the_zalando_operator() -> None:
     for path, record in reference_fields().items():
         default = record["default"] or ""
-        if default.startswith("option "):
+        # That option applies only to existing poolers, because transaction mode changes what SQL means.
+        if default.startswith("option ") and path != "spec.connectionPooler.mode":
             ours = OPTIONS[path.replace("[]", "").replace("{}", "")]
             assert ours.rsplit(".", 1)[-1] == default.removeprefix("option ")
 

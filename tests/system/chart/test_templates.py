@@ -22,7 +22,8 @@ from tests.support.permissions.rights import granted
 from tests.system.chart.conftest import CHART, Helm
 from tests.system.chart.values import CONSOLE, EVERYTHING_OF_CONSOLE, VARIANTS, WATCHED, configuration, one_of, version
 
-CLUSTER_WIDE = {"ClusterRole", "ClusterRoleBinding", "PriorityClass", "ValidatingWebhookConfiguration"}
+POLICIES = {"ValidatingAdmissionPolicy", "ValidatingAdmissionPolicyBinding"}
+CLUSTER_WIDE = {"ClusterRole", "ClusterRoleBinding", "PriorityClass", "ValidatingWebhookConfiguration", *POLICIES}
 
 
 def kinds(objects: list[dict[str, Any]]) -> set[str]:
@@ -45,8 +46,10 @@ def test_strict_schema_of_every_version(helm: Helm, variant: str) -> None:
     known = [one for one in objects if not one["apiVersion"].startswith("acid.zalan.do")]
     assert known
     for kubernetes in KUBERNETES_VERSIONS:
+        has_policies = int(kubernetes.split(".")[1]) >= 30  # the chart omits them for an earlier version
         for one in known:
-            assert schema_errors(one, kubernetes) == []
+            if has_policies or one["kind"] not in POLICIES:
+                assert schema_errors(one, kubernetes) == []
 
 
 @pytest.mark.parametrize("variant", VARIANTS)

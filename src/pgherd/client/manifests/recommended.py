@@ -96,7 +96,7 @@ RECOMMENDATIONS = (
     ),
     Recommendation(
         {"deletionProtection": True},
-        "One wrong prune, or the deletion of the namespace, can delete this cluster.",
+        "One wrong prune stops this cluster until its manifest is applied again.",
         "restarts nothing; the field must be removed before a deletion; see docs/deletion.md",
         needs_consent=True,
     ),
