@@ -73,7 +73,7 @@ class Auditor:
         self._get("policy/v1", "poddisruptionbudgets", f"postgres-{self.name}-pdb")
         if self._get("batch/v1", "cronjobs", f"logical-backup-{self.name}")["spec"].get("suspend"):
             yield "the dumps are suspended"
-        has_pooler_pods = spec["enableConnectionPooler"] and not spec["connectionPooler"].get("sidecar")
+        has_pooler_pods = spec["enableConnectionPooler"] and not spec.get("connectionPooler", {}).get("sidecar")
         if has_pooler_pods and not self._get("apps/v1", "deployments", f"{self.name}-pooler")["spec"]["replicas"]:
             yield "the pooler has no pods"
 
