@@ -109,6 +109,9 @@ def test_an_object_follows_its_cluster_and_the_manifest_cannot_take_it(shared: P
     cluster.create(numberOfInstances=1)
     try:
         wait_for_reason(app.api, "main", "NotAllowed")
+        cluster.wait_settled(members=1)
+        with cluster.connect() as session:
+            session.execute("GRANT CONNECT ON DATABASE foo TO PUBLIC")
         cluster.change(tenants={"namespaces": ["*"]})
         app.write()
         eventually(lambda: "also connect to foo;" in cluster.condition("ConfigurationValid")["message"], "a warning")
