@@ -25,6 +25,7 @@ from dataclasses import dataclass
 from typing import NoReturn
 
 from pgherd_pooler.console import Row
+from pgherd_pooler.logins import Logins
 from pgherd_pooler.pgbouncer import PgBouncer
 from pgherd_pooler.session import Session
 
@@ -93,11 +94,12 @@ _UNKNOWN = Need(NEARLY_FULL, "the server's connections cannot be counted")
 
 
 class Headroom:
-    """Watches the server for one pod."""
+    """Watches the server for one pod. Its session also serves :class:`Logins`, which would need a connection too."""
 
     def __init__(self, pgbouncer: PgBouncer) -> None:
         self._pgbouncer = pgbouncer
         self._session = Session(pgbouncer.server)
+        self._logins = Logins(pgbouncer)
         self._need = Need()
         self._next_login = 0.0
         self._logged_at: dict[float, float] = {}
@@ -126,10 +128,12 @@ class Headroom:
             self._session.close()
             self._next_login = 0.0
             self._has_room.set()
+            self._logins.rest()
             return Need()
         if time.monotonic() < self._next_login:
             return _UNKNOWN
         try:
+            self._logins.compare(self._session)
             return min(self._needs(pools), key=lambda need: need.idle_timeout, default=Need())
         except (OSError, ValueError):
             self._next_login = time.monotonic() + AFTER_FAILURE

@@ -40,6 +40,7 @@ STATE = {
     "SELECT pg_advisory_lock(1)": "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'",
 }
 """A statement that outlives its transaction → a query that returns 1 while it has an effect, and otherwise 0."""
+WATCHING = "application_name = 'pgherd pooler' AND state = 'idle' AND backend_start < now() - interval '2 s'"
 BACKEND = "SELECT pg_backend_pid()"
 
 
@@ -193,3 +194,21 @@ def test_the_server_learns_that_clients_wait_for_sessions(server: Server) -> Non
             waiting = threads.submit(value, second, "SELECT 2")
             eventually(lambda: value(first, report), "the queue is reported")
         assert waiting.result(60) == 2
+
+
+def test_new_clients_get_what_a_direct_login_would_get_now(server: Server, pod: Pod) -> None:
+    def login() -> tuple[str, str]:
+        with pod.connect("helper") as client:
+            return value(client, "SELECT current_user"), value(client, "SHOW TimeZone")
+
+    secret = SUPERUSER_PASSWORD.reveal()
+    with psycopg.connect(
+        host=server.host, port=server.port, user="postgres", password=secret, autocommit=True
+    ) as admin:
+        admin.execute("DROP ROLE IF EXISTS helper; CREATE ROLE helper LOGIN PASSWORD 'of shop' IN ROLE shop")
+        admin.execute("ALTER ROLE helper SET role = shop; ALTER ROLE helper SET TimeZone = 'Europe/Oslo'")
+        assert login() == ("shop", "Europe/Oslo")
+        eventually(lambda: value(admin, f"SELECT count(*) FROM pg_stat_activity WHERE {WATCHING}"), "the pod watches")
+        admin.execute("REVOKE shop FROM helper; ALTER ROLE helper RESET role")
+        admin.execute("ALTER ROLE helper SET TimeZone = 'Asia/Tokyo'")
+        eventually(lambda: login() == ("helper", "Asia/Tokyo"), "the earlier login has ended")
