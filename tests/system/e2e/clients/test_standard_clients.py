@@ -95,8 +95,8 @@ def test_kubectl_reaches_the_pods(judged: Cluster, kubectl: Kubectl, tmp_path: P
 
         def shows_a_new_line() -> bool:
             with judged.connect() as session:
-                session.execute("DO $$ BEGIN RAISE LOG 'written now'; END $$")
-            return b"written now" in (tmp_path / "followed").read_bytes()
+                session.execute("CREATE TEMP TABLE written_now ()")
+            return b"written_now" in (tmp_path / "followed").read_bytes()
 
         try:
             eventually(shows_a_new_line, "a line that is written now")
@@ -174,8 +174,9 @@ def test_pgbench_during_a_switchover(
         return found
 
     eventually(lambda: {one["State"] for one in list_members()} == {"running", "streaming"}, "the replica streams")
+    eventually(judged.synchronous, "the replica is synchronous")
     listed = list_members()
-    assert {one["Member"]: one["Role"] for one in listed} == {previous: "Leader", heir: "Replica"}
+    assert {one["Member"]: one["Role"] for one in listed} == {previous: "Leader", heir: "Sync Standby"}
 
     def transactions() -> int:
         return int(judged.ask("SELECT count(*) FROM pgbench_history", database="foo", user="zalando"))
