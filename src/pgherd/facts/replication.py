@@ -9,7 +9,7 @@ from pgherd.facts.unknown import Unknown
 from pgjobs.remote_access import DisabledAccess
 
 NO_ACCESS = Unknown("the option enable_database_access is off")
-DATABASES_SHOWN = 3
+DATABASES_SHOWN = 10
 """Maximum number of databases whose disabled remote access the status describes."""
 JOB_SWITCHES = {
     "cron.launch_active_jobs": "off",

@@ -47,13 +47,18 @@ def isolation_conditions(observed: Observed, previous: Mapping[str, Any]) -> Seq
 
 
 def _remote_access(disabled: Mapping[str, DisabledAccess]) -> Iterator[str]:
+    """Databases with the same cure share a sentence."""
+    alike: dict[tuple[str, str], list[str]] = {}
     for database, access in list(disabled.items())[:DATABASES_SHOWN]:
+        alike.setdefault((", ".join(access.names), "; ".join(access.cure)), []).append(database)
+    for (names, cure), databases in alike.items():
         yield (
-            f"disabled in database {database}: {', '.join(access.names)}. To let it reach the same servers as the "
-            f"source, run there as a superuser: {'; '.join(access.cure)}"
+            f"disabled in database {', '.join(databases)}: {names}. To let it reach the same servers as the source, "
+            f"run there as a superuser: {cure}"
         )
     if len(disabled) > DATABASES_SHOWN:
-        yield f"foreign tables or dblink are disabled in up to {len(disabled) - DATABASES_SHOWN} more databases"
+        others = len(disabled) - DATABASES_SHOWN
+        yield f"foreign tables or dblink are disabled in up to {others} more databases, which the pod's log names"
 
 
 def _subscriptions(disabled: Sequence[DisabledSubscription]) -> Iterator[str]:
