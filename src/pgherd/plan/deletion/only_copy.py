@@ -13,6 +13,7 @@ from collections.abc import Iterator
 
 from pgherd.api.conditions import ConditionType
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.conditions.problems import is_restorable
 from pgherd.facts.observed import Observed
 from pgherd.facts.previous_copies import stored_copies
@@ -26,7 +27,16 @@ CLAIM = "PersistentVolumeClaim"
 def keeps_data(observed: Observed, config: OperatorConfiguration) -> bool:
     """True if the claims and Secrets outlast the cluster, because its volumes may have the only copy of a commit."""
     may_have_volumes = bool(observed.volumes.retained) or CLAIM in observed.unread
-    return may_have_volumes and not has_consent(observed, config) and not _is_all_archived(observed)
+    returns_from_archive = _is_all_archived(observed) and not _declines_recovery(observed)
+    return may_have_volumes and not has_consent(observed, config) and not returns_from_archive
+
+
+def _declines_recovery(observed: Observed) -> bool:
+    """True if the same manifest would start empty. Its ``recover: false`` was the answer for an earlier archive."""
+    manifest = observed.manifest
+    return not isinstance(manifest, Postgresql) or (
+        manifest.spec.backup is not None and manifest.spec.backup.recover is False
+    )
 
 
 def _is_all_archived(observed: Observed) -> bool:
