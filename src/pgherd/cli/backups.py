@@ -280,7 +280,7 @@ def output_windows(content: ArchiveContent, conditions: Mapping[str, Object]) ->
     if content.windows and (missing := content.windows[-1].missing):
         failed.append(f"later times lack the WAL file {missing}. If it does not arrive, pgherd backup ends the gap")
     if content.windows and conditions and not failed:
-        output.say("later WAL is still on the members; pgherd restore archives it first")
+        output.say("later WAL is still on the members; a restore archives it first")
         if problems[0].get("reason") == Reason.ARCHIVED and problems[0].get("message"):
             output.say(problems[0]["message"])
     if not content.windows:

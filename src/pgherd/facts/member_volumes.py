@@ -113,7 +113,8 @@ class MemberVolumes:
         marked = ", ".join(f"{self._prefix}{ordinal}" for ordinal in sorted(self.marks) if ordinal)
         return (
             f"{self.cluster}-{last} was the leader when the earlier cluster was deleted. Member 0 starts first and may "
-            f"lack rows, which would be lost. Replace {first} with a copy of {self._prefix}{last}, or accept the loss. "
+            f"lack rows. Replace {first} with a copy of {self._prefix}{last}, or accept the loss: with pgherd's image, "
+            f"{self.cluster}-{last} sets those rows aside when it joins, and you can read them there. "
             "Set numberOfInstances to 1 for the first start. "
             f"Then remove the annotation {LAST_LEADER_NUMBER} from {marked}"
         )

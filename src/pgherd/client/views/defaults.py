@@ -11,7 +11,7 @@ from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql
 from pgherd.api.manifest.server import Patroni
 from pgherd.api.reference.fields import option_defaults
 from pgherd.client.manifests.offline import offline_context, written_context
-from pgherd.client.objects import Object, controller_id
+from pgherd.client.objects import Object, at_path, controller_id
 from pgherd.client.session import Session
 from pgherd.client.settings import of_cluster
 from pgherd.desired.context import Context
@@ -31,8 +31,9 @@ from pgherd.kube.resources import CONFIG_MAPS, SERVICES, STATEFUL_SETS, Ref
 from pgherd.observe.patroni_state import object_name, read_patroni_state
 from pgherd.plan.takeover import was_taken_over
 
+_MODE = "spec.patroni.synchronous_mode"
 _FIELDS: Mapping[str, Callable[[Context], object]] = {
-    "spec.patroni.synchronous_mode": lambda ctx: (ctx.postgresql.spec.patroni or Patroni()).synchronous_mode or False,
+    _MODE: lambda ctx: (ctx.postgresql.spec.patroni or Patroni()).synchronous_mode or False,
     "spec.patroni.failsafe_mode": failsafe_mode,
     "spec.synchronousTimeoutSeconds": lambda ctx: ctx.postgresql.spec.synchronous_timeout_seconds,
     "spec.enableServerCertificate": lambda ctx: makes_certificate(ctx.postgresql, ctx.config),
@@ -58,9 +59,12 @@ async def read_defaults(session: Session, resource: Object) -> Defaults:
         manifest = parse_postgresql(resource)
         ctx = with_cluster_defaults(await read_origin(session, manifest), written_context(manifest, settings.config))
         kept = _kept(ctx, settings.config)
-    except ManifestError:
-        kept = {}  # no value of an invalid manifest applies
-    return Defaults({**option_defaults(settings.config), **kept}, frozenset(kept), settings.source)
+    except ManifestError:  # no value of an invalid manifest applies
+        return Defaults(option_defaults(settings.config), frozenset(), settings.source)
+    # The default of this field depends on the rest of the manifest.
+    mode = _FIELDS[_MODE](ctx) if at_path(resource, _MODE) is None else True
+    resolved = {_MODE: (_text(mode), "default")}
+    return Defaults({**option_defaults(settings.config), **resolved, **kept}, frozenset(kept), settings.source)
 
 
 def _kept(ctx: Context, config: OperatorConfiguration) -> dict[str, tuple[str, str]]:

@@ -12,6 +12,7 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.conditions.problems import is_restorable
 from pgherd.facts.observed import Observed
+from pgherd.facts.previous_copies import stored_copies
 from pgherd.plan.deletion.tear_down import groups, members_of, protection, stays_because
 from pgherd.plan.plan import Blocked
 from pgjobs.keys import DELETION_CONFIRMED
@@ -34,6 +35,7 @@ class DeletionPreview:
     blocked: Blocked | None = None
     unread: str = ""
     restorable: bool = False
+    has_data_set_aside: bool = False
 
     @property
     def data(self) -> str:
@@ -41,10 +43,11 @@ class DeletionPreview:
         if self.unread:
             return f"Its data may be lost: its volumes cannot be listed ({self.unread})."
         lost, kept = _volumes(self.goes), _volumes(self.stays)
+        aside = " The volumes also have data that was set aside, which will be lost." if self.has_data_set_aside else ""
         if lost and self.restorable:
-            return f"{lost} with its data will be deleted. A new cluster can be restored from the archive."
+            return f"{lost} with its data will be deleted. A new cluster can be restored from the archive.{aside}"
         if lost:
-            return f"The data on {lost} will be lost."
+            return f"The data on {lost} will be lost.{aside}"
         return f"Its data is kept on {kept}." if kept else "It has no volumes."
 
 
@@ -76,7 +79,8 @@ def deletion_preview(observed: Observed, config: OperatorConfiguration, now: dat
         stays[ARCHIVE] = str(backups.get("message", ""))
     blocked = protection(observed, config, now.date().isoformat())
     restorable = backups is not None and is_restorable(backups)
-    return DeletionPreview(tuple(goes), stays, blocked, observed.unread.get(CLAIM, ""), restorable)
+    is_set_aside = any(map(stored_copies, observed.claims.values()))
+    return DeletionPreview(tuple(goes), stays, blocked, observed.unread.get(CLAIM, ""), restorable, is_set_aside)
 
 
 def _volumes(names: Iterable[str]) -> str:

@@ -41,7 +41,9 @@ def confirm(cluster: Cluster, operation: PostgresOperation) -> Progress:
     spared = next((why_kept(observed, kept, deletion, "upgrade") for kept, obstacle in obstacles if obstacle), "")
     if spared and not due and not operation.is_running:
         return failed(spared)
-    return _without_pods(cluster, due, spared, f"{named} is deleted" if named else "no previous data remains")
+    has_diverged = any(kept.copy.diverged and not _concerns(kept, named) for kept in previous_copies(observed))
+    remains = "only diverged data remains, which needs --diverged" if has_diverged else "no previous data remains"
+    return _without_pods(cluster, due, spared, f"{named} is deleted" if named else remains)
 
 
 def _concerns(kept: PreviousCopy, named: str) -> bool:

@@ -10,6 +10,7 @@ import pytest
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.deletion.only_copy import plan_only_copy
+from pgherd.plan.deletion.preview import deletion_preview
 from pgherd.plan.deletion.tear_down import groups
 from pgherd.plan.status.only_copy import policy_warnings
 from pgherd.planning.passes import plan_tear_down
@@ -75,8 +76,9 @@ def test_the_archive_replaces_the_volumes() -> None:
         {"lock": {**ARCHIVED, WAL_END: "unknown"}},
         {"lock": ARCHIVED, "claim": {"annotations": {KEPT_COPIES: "unreadable"}}},
         {"lock": ARCHIVED, "status": {"conditions": [{"type": "Recovered", "status": "False"}]}},
+        {"lock": ARCHIVED, "spec": {"backup": {"recover": False}}},
     ],
-    ids=["only the status", "a later leader", "previous data", "commits set aside"],
+    ids=["only the status", "a later leader", "previous data", "commits set aside", "it would start empty"],
 )
 def test_weaker_evidence_keeps_the_volumes(facts: dict[str, Any]) -> None:
     assert not destroyed(world(metadata=deleted(), **facts))
@@ -98,3 +100,10 @@ def test_the_label_follows_the_backups_and_returns_at_the_deletion() -> None:
 def test_missing_policies_are_reported(found: bool | Unknown, text: str) -> None:
     warnings = list(policy_warnings(replace(world(LEADER), has_deletion_policies=found)))
     assert [text in warning.message for warning in warnings] == ([True] if text else [])
+
+
+def test_the_question_names_rows_that_only_the_volumes_have() -> None:
+    copy = '[{"identifier": "a1", "rows": "unique", "diverged": "20 commits"}]'
+    labels = {"cluster-name": "acid-demo", "application": "spilo"}
+    seen = world(LEADER, status={"conditions": BACKED_UP}, claim={"labels": labels, "annotations": {KEPT_COPIES: copy}})
+    assert "also have data that was set aside" in deletion_preview(seen, configuration(), NOW).data
