@@ -141,6 +141,8 @@ class Run:
                 "volume": {"size": "1Gi"},
                 "postgresql": {"version": "18"},
                 "users": {"app": []},
+                "patroni": {"synchronous_mode": False},  # the stand-in for Patroni chooses no synchronous standby
+                "enableServerCertificate": False,
                 **spec,
             },
         }

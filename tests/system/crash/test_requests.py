@@ -24,7 +24,7 @@ REQUESTS = {
     "PATCH Service": 2,
     "PATCH PodDisruptionBudget": 2,
     "PATCH StatefulSet": 2,  # the second records that the cluster has data
-    "PATCH fields": 1,  # that step in the history
+    "PATCH fields": 3,  # that step in the history, and the label of each claim without a backup
 }
 """One request for each object. The two objects that a namespace's clusters share are read, created and read again.
 
