@@ -66,7 +66,9 @@ async def test_a_refused_role_blocks_only_its_own_database(server: Server, conn:
         assert 'role name "pg_bad" is reserved' in str(outcome.failed["roles"][0])
         assert list(outcome.waiting) == ["waiting for role/pg_bad: create database/bad, owner pg_bad"]
         assert "database/bad" not in [step.subject for step in begun]
-        assert (await read_catalogs(conn, [])).databases["shop"].owner == "shop"
+        after = await read_catalogs(conn, [])
+        # Before PostgreSQL 15, the owner gets it only after its schema public was closed.
+        assert after.databases["shop"].owner == "shop" if after.major >= 15 else after.awaits_initialization("shop")
     finally:
         await conn.execute("DROP DATABASE IF EXISTS shop")
         await conn.execute("DROP ROLE IF EXISTS shop")

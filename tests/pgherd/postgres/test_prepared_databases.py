@@ -13,6 +13,7 @@ import pytest
 from psycopg import sql
 
 from localkube.node.packages import ensure_extension
+from pgherd.act import initialization
 from pgherd.act.sql import run_sql_steps
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.contents import DesiredContents
@@ -27,9 +28,10 @@ from pgherd.observe.passwords import PasswordChecks
 from pgherd.plan.databases.creation_warnings import creation_warnings
 from pgherd.plan.databases.databases import database_changes
 from pgherd.plan.databases.guests import guest_changes
+from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.roles import available_roles, role_changes
 from pgherd.plan.databases.schemas import schema_changes
-from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.databases.sql_steps import CreateDatabase, SqlStep
 from pgherd.plan.plan import Blocked
 from pgherd.postgres.catalogs import read_catalogs, read_installable
 from pgherd.postgres.connection import Connection, connect, fetch
@@ -99,6 +101,12 @@ async def settle(server: Server, conn: Connection, ctx: Context) -> list[str]:
     """Plan and run; the second plan must be empty, and running the steps again changes nothing."""
     steps = planned(ctx, await observe(server, conn, ctx))
     await run(server, steps)
+    # Before PostgreSQL 15, a new database stays closed until its schema public is.
+    created = await observe(server, conn, ctx)
+    for step in steps:
+        if isinstance(step, CreateDatabase) and created.awaits_initialization(step.database):
+            opening = InitializeDatabase(reason="", namespace="", database=step.database, owner=step.owner, scripts=())
+            await initialization.run(None, server.address(), opening)
     assert planned(ctx, await observe(server, conn, ctx)) == []
     await run(server, steps)
     assert planned(ctx, await observe(server, conn, ctx)) == []
@@ -211,8 +219,9 @@ async def test_drift_is_repaired(server: Server, clean: Connection) -> None:
     async with connect(server.address("bar"), writable=True) as inside:
         for harm in DRIFT:
             await inside.execute(harm.encode())
+    public = ["grant CREATE on schema public of database/bar to role/bar_owner"] if server.major < 15 else []
     assert sorted(await settle(server, clean, ctx)) == sorted(
-        [*DRIFT.values(), "grant CONNECT on database/bar to role/admin"]
+        [*DRIFT.values(), *public, "grant CONNECT on database/bar to role/admin"]
     )
 
 
