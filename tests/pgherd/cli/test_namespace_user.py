@@ -6,6 +6,7 @@ commands that need them.
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import secrets
@@ -15,7 +16,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from threading import Thread
+from threading import Event, Thread
 from typing import Any
 
 import pytest
@@ -152,6 +153,24 @@ def here(kubernetes_server: KubeServer, tmp_path_factory: pytest.TempPathFactory
                 system.call("DELETE", f"{system.root('acid.zalan.do/v1')}/{plural}")
 
 
+@contextlib.contextmanager
+def releasing_statefulsets(api: Api) -> Iterator[None]:
+    """Let deleted StatefulSets go. A teardown waits for that, and this API server has no garbage collector."""
+    path, ended = f"{api.root('apps/v1')}/statefulsets", Event()
+
+    def release() -> None:
+        while not ended.wait(0.3):
+            for metadata in (one["metadata"] for one in api.get(path)["items"]):
+                if "deletionTimestamp" in metadata:
+                    api.merge(f"{path}/{metadata['name']}", {"metadata": {"finalizers": None}})
+
+    Thread(target=release, daemon=True).start()
+    try:
+        yield
+    finally:
+        ended.set()
+
+
 def written(folder: Path, content: object) -> str:
     (folder / "file.yaml").write_text(yaml.safe_dump(content))
     return str(folder / "file.yaml")
@@ -242,10 +261,11 @@ def test_changing(here: Installation, tmp_path: Path) -> None:
     user.run("wake", cluster.name, "--yes")
     assert "hibernated" not in cluster.resource["spec"]
     assert f"keep        Secret/{NAME}-postgres-login" in same("delete", NAME, "--dry-run").out
-    user.run("delete", cluster.name, "--yes")
-    assert cluster.api.find(cluster.path) is None
-    assert "created" in user.run("create", "acid-created", "--yes").err
-    user.run("delete", "acid-created", "--yes")
+    with releasing_statefulsets(cluster.api):
+        user.run("delete", cluster.name, "--yes")
+        assert cluster.api.find(cluster.path) is None
+        assert "created" in user.run("create", "acid-created", "--yes").err
+        user.run("delete", "acid-created", "--yes")
 
 
 @pytest.mark.long
@@ -260,7 +280,8 @@ def test_the_verbs_of_the_zalando_plugin(here: Installation, tmp_path: Path) -> 
     for words in (("add-user", "app"), ("add-db", "shop", "--owner", "app"), ("ext-volume", "2Gi")):
         user.run("pg", *words, "-c", cluster.name)
     assert (cluster.resource["spec"]["databases"]["shop"], cluster.resource["spec"]["volume"]["size"]) == ("app", "2Gi")
-    user.run("pg", "delete", cluster.name, "--yes")
+    with releasing_statefulsets(cluster.api):
+        user.run("pg", "delete", cluster.name, "--yes")
 
 
 @pytest.mark.system

@@ -71,7 +71,10 @@ def test_the_fix_for_a_full_server_ends_idle_sessions_without_an_application_nam
         [shop.connect("") for _ in range(100)]
     (cause,) = shop.frame_with(lambda frame: frame.causes).causes
     administrator = shop.connect(user="postgres")
-    eventually(lambda: administrator.execute(cause.fixes[0].code.encode()).fetchone()[0], "the fix ends sessions")
+    # The fix spares sessions that were active in the last five seconds. At that boundary, it would end too few.
+    recent = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'shop' AND state_change > now() - interval '5 s'"
+    eventually(lambda: not administrator.execute(recent).fetchone()[0], "all sessions have been idle for long")
+    assert administrator.execute(cause.fixes[0].code.encode()).fetchone()[0]
     eventually(shop.connect, "a client can log in", ignored=(psycopg.OperationalError,))
 
 
