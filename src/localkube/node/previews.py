@@ -71,7 +71,7 @@ def _root(major: int, cache: Path) -> Path:
     return cache / "postgresql" / f"{major}-preview"
 
 
-def _mirror(release: str) -> str:
+def mirror(release: str) -> str:
     """Return this system's mirror of the archive that has the release."""
     archive = "debian-security" if release.endswith("-security") else "debian"
     sources = run("apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI)").split()
@@ -88,7 +88,7 @@ def download(state: Path, package: str, *releases: str) -> list[Path]:
     (state / "status").touch()
     # The lists of these releases expire after a week, and a mirror may be older than that.
     source = f"deb [signed-by={KEYS} check-valid-until=no target=Packages]"
-    lines = [f"{source} {_mirror(release)} {release} main\n" for release in releases]
+    lines = [f"{source} {mirror(release)} {release} main\n" for release in releases]
     (state / "sources.list").write_text("".join(lines))
     (state / "preferences").write_text("Package: libpq5\nPin: release a=experimental\nPin-Priority: 990\n")
     settings = {
