@@ -13,6 +13,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parent))
 
+from carried_reference import carried_page
 from change_costs import change_costs
 from command_reference import commands_page
 from condition_reference import conditions_page
@@ -39,6 +40,7 @@ def documents() -> dict[str, str]:
         "docs/reference/start.md": start_page(),
         "docs/reference/restarts.md": restarts_page(),
         "docs/reference/stages.md": stages_page(),
+        "docs/reference/carried.md": carried_page(),
         "docs/reference/conditions.md": conditions_page(),
         "docs/reference/labels-and-annotations.md": keys_page(),
     }

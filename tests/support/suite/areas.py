@@ -28,6 +28,7 @@ AREAS = {
     "namespaces": [],
     "grown": [],
     "interruptions": [],
+    "inventory": ["system/inventory/*"],
     "upgrades": ["pgherd_instance/generations/*"],
     "upgrade-jobs": ["pgherd_instance/jobs/*upgrade/*"],
     "imports": ["pgherd_instance/jobs/transfer/*"],
