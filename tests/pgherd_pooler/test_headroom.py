@@ -16,6 +16,7 @@ from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, 
 pytestmark = [pytest.mark.system, pytest.mark.xdist_group("instance-pooler-headroom")]
 
 TENANTS = [f"tenant_{number}" for number in range(6)]
+LIMITED = {"limited_role": "ROLE", "limited_database": "DATABASE"}
 PASSWORDS = {"postgres": SUPERUSER_PASSWORD.reveal(), "pooler": PASSWORD}
 
 
@@ -35,9 +36,12 @@ def admin(server: Server) -> Iterator[psycopg.Connection]:
     with connect(server.host, "postgres", server.port) as session:
         for statement in SETUP:
             session.execute(statement)
-        for name in (*TENANTS, "limited", "doomed"):
+        for name in (*TENANTS, *LIMITED, "doomed"):
             session.execute(f"CREATE ROLE {name} LOGIN PASSWORD 'of a tenant'")
             session.execute(f"CREATE DATABASE {name} OWNER {name} STRATEGY file_copy")
+        # With a higher limit, the last idle connection rightly stays if the others go first.
+        for name, kind in LIMITED.items():
+            session.execute(f"ALTER {kind} {name} CONNECTION LIMIT 2")
         yield session
 
 
@@ -97,14 +101,12 @@ def test_direct_clients_get_the_connections_but_no_transaction_ends(
         eventually(lambda: connections(admin, TENANTS[0]) == 0, "the idle connections are closed")
 
 
-@pytest.mark.parametrize("kind", ["ROLE", "DATABASE"])
-def test_one_pod_makes_room_for_another_below_a_limit(admin: psycopg.Connection, pods: list[str], kind: str) -> None:
-    admin.execute(f"ALTER {kind} limited CONNECTION LIMIT 3")
+@pytest.mark.parametrize("name", LIMITED)
+def test_one_pod_makes_room_for_another_below_a_limit(admin: psycopg.Connection, pods: list[str], name: str) -> None:
     for host in pods:
-        with transactions([host] * 3, "limited"):
+        with transactions([host] * 2, name):
             pass
-        eventually(lambda: connections(admin, "limited") == 0, "the idle connections are closed")
-    admin.execute(f"ALTER {kind} limited CONNECTION LIMIT -1")
+        eventually(lambda: connections(admin, name) == 0, "the idle connections are closed")
 
 
 def test_idle_connections_go_if_the_server_cannot_be_asked(admin: psycopg.Connection, pods: list[str]) -> None:
