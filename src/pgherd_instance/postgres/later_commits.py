@@ -19,6 +19,7 @@ from typing import NamedTuple
 
 from pgarchive.names import Segment, parse_lsn
 from pgarchive.wal_records import LONG_HEADER, is_written
+from pgherd_instance.postgres.finished_transactions import NONE, Finished
 from pgjobs.diverged import OWN_WORK_FILE
 from pgjobs.writer import Position, format_lsn
 
@@ -30,6 +31,7 @@ _RECORD = re.compile(r"rmgr: (\S+) +len[^,]*, tx: +(\d+), lsn: (\w+/\w+), prev \
 _FILE = re.compile(r"blkref #0: rel \d+/\d+/(\d+)")
 _TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")
 _CHILDREN = re.compile(r"subxacts:([ \d]+)")
+_PREPARED_ID = re.compile(r" (\d+): ")
 _NEXT_TRANSACTION = re.compile(r"(?:nextXid |; xid \d+:)(\d+)")
 _ENDS = ("COMMIT", "COMMIT_PREPARED", "PREPARE")
 _ROW_CHANGES = ("INSERT", "MULTI_INSERT", "UPDATE", "HOT_UPDATE", "DELETE", "TRUNCATE")
@@ -53,11 +55,15 @@ class Commit(NamedTuple):
 
 @dataclass
 class Found:
-    """The number of commits, and the last of them. ``is_certain`` is false if some may have changed nothing."""
+    """The number of commits, and the last of them. ``is_certain`` is false if some may have changed nothing.
+
+    ``has_finished`` is true if one of them is known to wait for no standby.
+    """
 
     count: int = 0
     last: Commit | None = None
     is_certain: bool = True
+    has_finished: bool = False
 
 
 @dataclass(frozen=True)
@@ -69,7 +75,7 @@ class LocalWal:
     history: Position
     control: Mapping[str, str] = field(repr=False)
 
-    def commits_after(self, position: int) -> Found:
+    def commits_after(self, position: int, finished: Finished = NONE) -> Found:
         """Return the commits that begin at or after ``position``. Raises UnreadableWal and OSError."""
         size = int(self.control["Bytes per WAL segment"])
         first = last = position // size
@@ -79,12 +85,12 @@ class LocalWal:
             raise UnreadableWal(f"the WAL after {format_lsn(max(position, last * size))} is missing")
         if last == first:
             return Found()
-        found = classify(self._records(position, range(first, last)), position)
+        found = classify(self._records(position, range(first, last)), position, finished)
         if found.is_certain:
             return found
         while first > max(1, position // size - LOOK_BACK) and self._file(first - 1):
             first -= 1
-        return classify(self._records(first * size, range(first, last)), position)
+        return classify(self._records(first * size, range(first, last)), position, finished)
 
     @property
     def _checkpoint(self) -> int:
@@ -126,7 +132,7 @@ class LocalWal:
             raise UnreadableWal(f"pg_waldump cannot read the WAL after {format_lsn(max(start, reached))}")
 
 
-def classify(records: Iterable[re.Match[str]], position: int) -> Found:
+def classify(records: Iterable[re.Match[str]], position: int, finished: Finished) -> Found:
     """Count the commits from ``position`` on. Earlier records only tell what their transactions have done."""
     found, changing, own, first_whole = Found(), set[str](), set[str](), None
     for record in records:
@@ -152,6 +158,8 @@ def classify(records: Iterable[re.Match[str]], position: int) -> Found:
             when = datetime.fromisoformat(time[0]).replace(tzinfo=UTC) if time else datetime.now(UTC)
             found.count, found.last = found.count + 1, Commit(parse_lsn(lsn), when)
             found.is_certain &= has_changed
+            prepared = _PREPARED_ID.match(details) if kind == "COMMIT_PREPARED" else None
+            found.has_finished |= finished.includes(int(prepared[1] if prepared else transaction), found.last.lsn)
     return found
 
 

@@ -23,6 +23,7 @@ from pgherd_instance.sampler.log_file import LogFile
 from pgherd_instance.sampler.log_forwarder import LogForwarder
 from pgherd_instance.sampler.memory_guard import MemoryGuard
 from pgherd_instance.sampler.recorder import Recorder
+from pgherd_instance.sampler.replication.stall import StallWatch
 from pgherd_instance.sampler.replication.watch import Watch
 from pgherd_instance.sampler.slow import own_store
 
@@ -50,10 +51,12 @@ def main(_: Sequence[str]) -> NoReturn:
     standby_archive = connection.patroni_file().parent / "etc/wal-e.d/env-standby"
     replication = Watch(data, store.recent, standby_archive, forwarder.stream_error)
     _start(replication.run)
-    record(recorder, forwarder, inspector, replication)
+    record(recorder, forwarder, inspector, replication, StallWatch(data, recorder.server))
 
 
-def record(recorder: Recorder, forwarder: LogForwarder, inspector: Inspector, replication: Watch) -> NoReturn:
+def record(
+    recorder: Recorder, forwarder: LogForwarder, inspector: Inspector, replication: Watch, stalls: StallWatch
+) -> NoReturn:
     """Sample once a second. The first frame ends at once, so that there are metrics and counters to start from."""
     frame_ends = time.monotonic()
     while True:
@@ -64,6 +67,7 @@ def record(recorder: Recorder, forwarder: LogForwarder, inspector: Inspector, re
             recorder.finish_frame(forwarder.take_events())
             inspector.inspect()
             replication.read(recorder.server)
+        stalls.watch(until=began + 0.9)
         time.sleep(max(0.1, began + 1 - time.monotonic()))
 
 

@@ -32,6 +32,8 @@ KEPT_END = "pgherd.kept-end"
 """Exists in a standby cluster's data directory if it has WAL that its source has lost."""
 ACKNOWLEDGED = "pgherd.acknowledged"
 """Names the end of the acknowledged commits of each timeline that a synchronous standby has left."""
+FINISHED = "pgherd.finished"
+"""The note of :mod:`pgherd_instance.postgres.finished_transactions` in a data directory."""
 SPARE = "spare_"
 SCRATCH = ("_new", "_old", "_copy", "_standby")
 """Endings of the directories whose rows all exist elsewhere."""

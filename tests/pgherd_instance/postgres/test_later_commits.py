@@ -14,6 +14,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgarchive.names import parse_lsn
 from pgherd_instance.jobs.bootstrap import post_init
+from pgherd_instance.postgres.finished_transactions import Finished
 from pgherd_instance.postgres.later_commits import LocalWal, UnreadableWal
 from pgjobs.diverged import OWN_WORK
 from pgjobs.writer import Position
@@ -88,6 +89,23 @@ def test_work_that_no_user_misses(server: Server, case: str) -> None:
 @pytest.mark.parametrize("case", COMMITTED)
 def test_a_commit_counts(server: Server, case: str) -> None:
     assert count_after_fork(server, COMMITTED[case]) == 1
+
+
+@pytest.mark.parametrize("case", ["insert", "subtransaction", "prepared"])
+def test_only_a_snapshot_after_a_commit_shows_it_as_finished(server: Server, case: str) -> None:
+    statements = [one for one in COMMITTED[case] if one not in (FORK, "ANALYZE items")]
+    with psycopg.connect(conninfo(server), autocommit=True) as session:
+        fork, snapshots = parse_lsn(wal_of(server).control["Latest checkpoint location"]), []
+        for statement in statements:
+            with psycopg.connect(conninfo(server), autocommit=True) as other:
+                value(other, "SELECT txid_current()")  # a later transaction ends first
+                snapshots.append(value(other, "SELECT txid_current_snapshot()::text"))
+            session.execute(statement.encode())
+        after = value(session, "SELECT txid_current_snapshot()::text")
+    wal = wal_of(server)
+    assert wal.commits_after(fork, Finished(after, 2**60)).has_finished
+    assert not wal.commits_after(fork, Finished(snapshots[-1], 2**60)).has_finished
+    assert not wal.commits_after(fork, Finished(after, fork)).has_finished, "the note is from another history"
 
 
 def test_the_helpers_that_each_promotion_creates_again(server: Server) -> None:

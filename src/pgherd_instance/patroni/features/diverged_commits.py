@@ -9,9 +9,10 @@ Invariant: if the member has WAL beyond the *fork*, where its history leaves the
 
 Otherwise the member stays down, and tries again in each cycle.
 
-The WAL does not tell whether a commit was acknowledged, and a crashed primary has recorded nothing. But a synchronous
-standby has every acknowledged commit when it is promoted. So it notes its position in its data directory, where other
-members and standby clusters read it. Patroni has no callback before a rewind.
+The WAL does not tell whether a commit was acknowledged. But a synchronous standby, when it is promoted, has every
+acknowledged commit that has waited for it. So it notes its position in its data directory, where other members and
+standby clusters read it. That leaves the commits of sessions that did not wait, which the primary notes
+(:mod:`pgherd_instance.postgres.finished_transactions`). Patroni has no callback before a rewind.
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ from pgherd_instance.patroni.features import divergence
 from pgherd_instance.patroni.features.reinitialize import OBSTACLE
 from pgherd_instance.patroni.features.right_to_lead import CANDIDACY
 from pgherd_instance.patroni.features.right_to_write import current_record, local_history, position_at
+from pgherd_instance.postgres import finished_transactions
 from pgherd_instance.postgres.data_directory import CONTROL
 from pgherd_instance.postgres.later_commits import LocalWal, UnreadableWal
 from pgherd_instance.system import wal_volume, whole_files
@@ -209,8 +211,10 @@ def _examine(
 ) -> Diverged | None:
     """Read the WAL beyond the fork, and describe the commits that need a copy."""
     place, record = f"after {format_lsn(fork[1])}", current_record()
+    finished = finished_transactions.read(Path(server.data_dir))
+    wal = LocalWal(server.pgcommand("pg_waldump"), Path(server.wal_dir), own, control)
     try:
-        found = LocalWal(server.pgcommand("pg_waldump"), Path(server.wal_dir), own, control).commits_after(fork[1])
+        found = wal.commits_after(fork[1], finished)
     except UnreadableWal as error:
         if was_waiting:
             return None
@@ -221,7 +225,7 @@ def _examine(
         )
     else:
         # A session waits for one commit at a time. More commits show that sessions have turned the wait off.
-        was_waiting = was_waiting and found.count <= int(control["max_connections setting"])
+        was_waiting = was_waiting and not found.has_finished and found.count <= int(control["max_connections setting"])
         if found.last is None or was_waiting or (record and found.last.time.timestamp() <= record.forced_at):
             logger.info("no acknowledged commit needs a copy; commits %s: %d", place, found.count)
             return None

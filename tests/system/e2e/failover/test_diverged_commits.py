@@ -5,10 +5,12 @@ from __future__ import annotations
 import contextlib
 import signal
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
+from pgherd_instance.postgres import finished_transactions
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.platform.clusters import QUICK, Cluster, Writer, plain
 from tests.support.platform.platforms import Platform, eventually, signal_all
@@ -119,6 +121,30 @@ def test_a_plain_cluster_loses_nothing_and_keeps_no_copy(shared: Platform, new_c
     count = "SELECT count(*) FROM orders"
     assert eventually(lambda: cluster.ask(count, database="shop"), "the primary is back") == 20
     assert not cluster.condition("Recovered")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("way", ["lowered", "cancelled"])
+def test_a_commit_that_did_not_wait_is_set_aside(
+    shared: Platform, new_cluster: Callable[[], Cluster], way: str
+) -> None:
+    cluster = created(new_cluster(), synchronousTimeoutSeconds=600)
+    eventually(cluster.synchronous, "the replica is synchronous")
+    cancel = "SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND pid = {}"
+    with stalled_then_lost(shared, cluster) as member, cluster.connect(database="shop") as session:
+        if way == "lowered":
+            session.execute("SET synchronous_commit = local")
+        with ThreadPoolExecutor() as pool:
+            cancel = cancel.format(session.info.backend_pid)
+            inserted = pool.submit(session.execute, "INSERT INTO orders VALUES (7) RETURNING xmin::text::bigint")
+            eventually(lambda: inserted.done() or cluster.ask(cancel), "the commit waits no longer")
+        ((transaction,),) = inserted.result().fetchall()
+        data = shared.volume(member) / "pgroot/data"
+        eventually(lambda: finished_transactions.read(data).includes(transaction, 0), "the primary notes it")
+    assert cluster.ask("SELECT count(*) FROM orders", database="shop") == 0
+    assert len(copies(shared, member)) == 1
+    condition = eventually(lambda: cluster.condition("Recovered"), "the loss is reported")
+    assert f"{member} has set aside 1 commit after" in condition["message"]
 
 
 @pytest.mark.long
