@@ -31,8 +31,8 @@ from pgherd_instance.config.environment import parse, with_secret_files
 from pgherd_instance.config.wal_environment import OWN
 from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.data_directory import control
+from pgherd_instance.postgres.private_settings import LOCKS, USUAL_LOCKS, parameters
 from pgherd_instance.postgres.programs import InstanceLayout, run
-from pgherd_instance.postgres.replay import LOCKS
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 
@@ -43,10 +43,6 @@ GAP = 1 << 16
 TIMEOUT = 10.0
 """Seconds for an archive to answer."""
 DAY = 24 * 3600
-ISOLATED = (
-    *("-c", "config_file=/dev/null", "-c", "shared_preload_libraries=", "-c", "wal_level=replica"),
-    *("-c", f"max_locks_per_transaction={LOCKS}"),
-)
 
 
 def unused(major: str, restored_from: Mapping[str, str] = MappingProxyType({})) -> int:
@@ -132,7 +128,11 @@ def _write_history(data: Path, timeline: int, text: str) -> None:
 
 def start_once(layout: InstanceLayout, data: Path, major: str) -> None:
     """Start the server once, without connections, as at the end of ``pg_upgrade``. Raises InstanceError."""
-    started = run(layout, [layout.program(major, "postgres"), "--single", "-D", str(data), *ISOLATED, "template1"])
+    # The default of PostgreSQL 19 is higher. Patroni would start with it, and then restart the server to lower it.
+    own = {"config_file": "/dev/null", LOCKS: str(USUAL_LOCKS)}
+    # It neither replays WAL nor opens a user's table, so it needs no library.
+    options = [f"--{name}={value}" for name, value in parameters(data, layout.bin_dir(major), (), own).items()]
+    started = run(layout, [layout.program(major, "postgres"), "--single", "-D", str(data), *options, "template1"])
     if started.returncode:
         raise InstanceError(f"the data does not start on its new timeline: {started.stderr.strip()}")
 

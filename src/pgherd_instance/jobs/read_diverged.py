@@ -6,20 +6,19 @@ The copy has a private, read-only server for that time.
 from __future__ import annotations
 
 import logging
-import re
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
 from pgherd_instance.jobs import caller
 from pgherd_instance.postgres import connection, postmaster, replay
+from pgherd_instance.postgres.private_settings import PORT
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import tablespaces
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import major_of
 
 PROGRAMS = ("psql", "pg_dump", "pg_dumpall")
-_TIMESCALE = re.compile(r"^shared_preload_libraries\b.*\btimescaledb\b", re.MULTILINE)
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -37,20 +36,19 @@ def main(arguments: Sequence[str]) -> int:
         raise InstanceError(f"the copy {name} needs PostgreSQL {major}, which this image lacks")
     if postmaster.find(copy) is not None:
         raise InstanceError(f"another command reads the copy {name}. Wait until it has ended")
-    with replay.private_server(copy, layout.bin_dir(major), _settings(copy), layout.environment()) as socket:
-        login = {"PGHOST": socket, "PGPORT": replay.PORT, "PGUSER": layout.superuser.name, "PGCLIENTENCODING": "UTF8"}
+    programs, settings = layout.bin_dir(major), _settings(copy)
+    with replay.private_server(copy, programs, settings, layout.environment(), locks_all_tables=True) as socket:
+        login = {"PGHOST": socket, "PGPORT": PORT, "PGUSER": layout.superuser.name, "PGCLIENTENCODING": "UTF8"}
         command = [layout.program(major, program), *options]
         return subprocess.run(command, env={**layout.environment(), **login}, check=False).returncode
 
 
 def _settings(copy: Path) -> dict[str, str]:
-    """The server shares the pod's memory. Of all libraries, only TimescaleDB is needed to read tables."""
+    """The server shares the pod's memory."""
     settings = {
         "default_transaction_read_only": "on",
         "autovacuum": "off",
         "shared_buffers": "16MB",
         "log_min_messages": "fatal",
     }
-    if _TIMESCALE.search((copy / "postgresql.conf").read_text(errors="replace")):
-        settings["shared_preload_libraries"] = "timescaledb"
     return settings | ({"allow_in_place_tablespaces": "on"} if tablespaces.exist(copy) else {})

@@ -14,8 +14,9 @@ import psycopg
 from psycopg import sql
 
 from pgherd_instance.postgres import sessions
+from pgherd_instance.postgres.private_settings import PORT
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.postgres.replay import PORT, private_server
+from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.postgres.sessions import Session
 from pgjobs.sort_order import IN_USE, Collation, SortOrder
 

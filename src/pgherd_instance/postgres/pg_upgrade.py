@@ -9,20 +9,16 @@ import subprocess
 import tempfile
 import threading
 import time
+from collections.abc import Mapping
 from pathlib import Path
 
 from pgarchive import progress
-from pgherd_instance.postgres import upgrade_cost
-from pgherd_instance.postgres.data_directory import LIMITS, control
+from pgherd_instance.postgres import private_settings, upgrade_cost
+from pgherd_instance.postgres.private_settings import LOCKS, USUAL_LOCKS
 from pgherd_instance.postgres.programs import InstanceLayout, run
-from pgherd_instance.postgres.replay import LOCKS, NO_WORKERS
 from pgherd_instance.postgres.upgrade_cost import Counts
 from pgherd_instance.system import threads
 
-# Options for the servers that pg_upgrade starts: no archiving, no subscriptions or jobs, and a readable log.
-SETTINGS = {"archive_mode": "off", "logging_collector": "off", "log_destination": "stderr", "ssl": "off", **NO_WORKERS}
-OPTIONS = " ".join(f"-c {name}={value}" for name, value in SETTINGS.items())
-MOST_PROCESSES = 100_000
 _FILE = re.compile(r'^(\S+\.(?:txt|log))$|"([^"]+\.log)"')
 _ERROR = re.compile(r"\b(ERROR|FATAL|PANIC):  |: error: ")
 _PREAMBLE = re.compile(r"--|SELECT pg_catalog\.binary_upgrade_")
@@ -39,7 +35,8 @@ def pg_upgrade(
 
     ``keeps_wal`` keeps the old server from removing WAL that is not archived.
     """
-    old_options = f"{OPTIONS} {_keeping_wal(source)}" if keeps_wal else OPTIONS
+    apart = _options(private_settings.APART)
+    old_options = f"{apart} {_keeping_wal(source)}" if keeps_wal else apart
     directory = layout.directory / "work"
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(mode=0o700, parents=True)
@@ -55,8 +52,8 @@ def pg_upgrade(
             f"--username={layout.superuser.name}",
             f"--jobs={jobs}",
             f"--socketdir={sockets}",
-            f"--old-options={old_options} {room_for_locks(layout, source, jobs)}",
-            f"--new-options={OPTIONS}",
+            f"--old-options={old_options} {_options(room_for_locks(layout, source, jobs))}",
+            f"--new-options={apart}",
             "--link",
             *(["--check"] if check else []),
         ]
@@ -70,17 +67,14 @@ def _keeping_wal(source: str) -> str:
     return "-c archive_mode=on -c archive_command=" + (" -c archive_library=" if int(source) >= 15 else "")
 
 
-def room_for_locks(layout: InstanceLayout, source: str, jobs: int) -> str:
-    """Return the option with which the old server can lock all tables of the databases that are dumped at once.
+def _options(settings: Mapping[str, str]) -> str:
+    return " ".join(f"-c {name}={value}" for name, value in settings.items())
 
-    Its lock table grows with the number of possible processes. Those for autovacuum never start during an upgrade.
-    Unlike ``max_locks_per_transaction``, their number is not recorded in the WAL, where it would stop the replicas if
-    the upgrade failed.
-    """
-    counts = Counts.of(layout.data).relations
-    each = min(int(control(layout, layout.data).get(LIMITS["max_locks_per_transaction"], LOCKS)), int(LOCKS))
-    name = "autovacuum_worker_slots" if int(source) >= 18 else "autovacuum_max_workers"
-    return f"-c {name}={min(16 + sum(counts[-jobs:]) // each, MOST_PROCESSES)}"
+
+def room_for_locks(layout: InstanceLayout, source: str, jobs: int) -> dict[str, str]:
+    """Return the parameters with which the old server can lock all tables of the databases that are dumped at once."""
+    each = private_settings.control_settings(layout.data, layout.bin_dir(source)).get(LOCKS, str(USUAL_LOCKS))
+    return {LOCKS: each, **private_settings.room_for_locks(layout.data, int(each), databases=jobs)}
 
 
 def _reporting_progress(layout: InstanceLayout) -> contextlib.AbstractContextManager[None]:

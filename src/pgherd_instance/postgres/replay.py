@@ -2,7 +2,7 @@
 
 If Patroni did the recovery, it would either leave the recovery target in the cluster's configuration or fail to explain
 an unreached target. Here all settings are on the command line, so none persists. The server listens only on a private
-socket, archives nothing, preloads nothing and starts no background workers.
+socket, and :mod:`pgherd_instance.postgres.private_settings` chooses its parameters.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from typing import Protocol
 
 from pgarchive.choose import Choice
 from pgarchive.contents import segment_size_of
-from pgarchive.durability import has_syncfs
 from pgarchive.names import Segment
 from pgarchive.progress import Progress
 from pgherd_instance.postgres import postmaster
+from pgherd_instance.postgres.private_settings import Libraries, control_settings, parameters
 from pgherd_instance.system import processes, tablespaces, threads
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.signals import bound_to_this
@@ -35,33 +35,13 @@ logger = logging.getLogger(__name__)
 PAUSE = 0.05
 DRAIN_TIMEOUT = 10.0
 STANDARD_ERROR = 2
-PORT = "5432"
-"""Part of the socket's name, regardless of ``PGPORT``."""
-LOCKS = "64"
-"""Patroni's default of ``max_locks_per_transaction``. That of PostgreSQL 19 is higher: Patroni would find it in the
-control file, start with it, and then restart the server to lower it."""
 RECOVERING = re.compile(rb"startup +(?:recovering|waiting for) ([0-9A-F]{24})")
 """Title of the startup process. It is the only source of the position while the server accepts no connections."""
-NO_WORKERS = {"max_worker_processes": "0", "max_logical_replication_workers": "0"}
-"""Settings that keep subscriptions and the schedulers of all extensions from running. They would act as the source."""
-SYNCFS_SINCE = 14
-"""The first version that can flush its data with one call, instead of one for each file."""
-ORIGINS = "1000"
-"""Number of replication origins. Recovery needs one for each subscription of the source, and fails otherwise."""
-_ISOLATED = {
-    **NO_WORKERS,
-    "listen_addresses": "",
-    "port": PORT,
-    "archive_mode": "off",
-    "logging_collector": "off",
-    "log_destination": "stderr",
-    "shared_preload_libraries": "",
-    "ssl": "off",
-    "huge_pages": "try",
-    # With hot standby off, the server may allow fewer connections and locks than the source.
-    "hot_standby": "off",
-    "max_locks_per_transaction": LOCKS,
-}
+_UNKNOWN_RECORD = re.compile(r"FATAL: .*resource manager with ID (\d+) not registered")
+
+
+class MissingLibrary(InstanceError):
+    """The WAL has records of an extension whose library was not loaded."""
 
 
 class Check(Protocol):
@@ -103,10 +83,7 @@ def recovered(
     """
     if not (data / "standby.signal").exists():
         (data / "recovery.signal").touch(mode=0o600)
-    with (
-        _piped_log(check.read, log) if check else contextlib.nullcontext(log) as output,
-        private_server(data, programs, settings, environment, output) as directory,
-    ):
+    with private_server(data, programs, settings, environment, log, listen=check.read if check else None) as directory:
         if check:
             check.require_target()
         yield directory
@@ -161,7 +138,7 @@ def _piped_log(listen: Callable[[str], None], onward: int | None = None) -> Iter
 
 
 @contextlib.contextmanager
-def private_server(
+def private_server(  # noqa: PLR0913
     data: Path,
     programs: Path,
     settings: Mapping[str, str],
@@ -169,30 +146,71 @@ def private_server(
     log: int | None = None,
     *,
     binary_upgrade: bool = False,
+    locks_all_tables: bool = False,
+    listen: Callable[[str], None] | None = None,
 ) -> Iterator[str]:
     """Run PostgreSQL on ``data``, yield its socket directory, and shut it down cleanly.
 
-    ``programs`` is PostgreSQL's ``bin`` directory and ``settings`` are its parameters. ``environment`` is passed to the
-    server and its restore command. They write their messages to the file descriptor ``log``, or to our standard error.
-    ``binary_upgrade`` selects the mode in which ``pg_upgrade`` restores a schema.
+    ``programs`` is PostgreSQL's ``bin`` directory. ``settings`` and ``locks_all_tables`` go to
+    :func:`~pgherd_instance.postgres.private_settings.parameters`. ``environment`` is passed to the server and its
+    restore command. They write their messages to the file descriptor ``log``, or to our standard error, and ``listen``
+    gets each line. ``binary_upgrade`` selects the mode in which ``pg_upgrade`` restores a schema.
 
+    :raises MissingLibrary: the recovery needs a library that the server lacks.
     :raises InstanceError: the server exited before recovery finished. Its messages are in the log.
     """
-    with _own_configuration(data) as own:
-        command = [str(programs / "postgres"), "-D", str(data), *(["-b"] if binary_upgrade else [])]
-        while True:
-            prepared = prepared_transactions(data, programs)
-            parameters = {**own, "max_prepared_transactions": str(prepared), **_ISOLATED, **settings}
-            with _running(command, parameters, environment, log) as server:
-                try:
-                    _await_recovery(server, data)
-                except InstanceError:
-                    # The replayed WAL has raised the limit, which the server takes only at its start.
-                    if prepared_transactions(data, programs) > prepared:
-                        continue
-                    raise
-                yield own["unix_socket_directories"]
-                return
+    command = [str(programs / "postgres"), "-D", str(data), *(["-b"] if binary_upgrade else [])]
+    libraries, unknown = Libraries.of(data), list[str]()
+    choices = libraries.choices(programs)
+
+    def read(line: str) -> None:
+        unknown.extend(_UNKNOWN_RECORD.findall(line))
+        if listen:
+            listen(line)
+
+    try:
+        with _own_files(data) as own, _piped_log(read, log) as output:
+            while True:
+                chosen = parameters(data, programs, choices[0], {**own, **settings}, locks_all_tables=locks_all_tables)
+                prepared = prepared_transactions(data, programs)
+                with _running(command, chosen, environment, output) as server:
+                    try:
+                        _await_recovery(server, data)
+                    except InstanceError:
+                        if choices[1:] and not _has_loaded_libraries(data, own["config_file"]):
+                            logger.warning("PostgreSQL does not start with the libraries %s", ", ".join(choices.pop(0)))
+                            continue
+                        # The replayed WAL has raised the limit, which the server takes only at its start.
+                        if prepared_transactions(data, programs) > prepared:
+                            continue
+                        raise
+                    yield own["unix_socket_directories"]
+                    return
+    except InstanceError:
+        if unknown:
+            raise MissingLibrary(_describe_missing(data, programs, libraries, choices[0], unknown[0])) from None
+        raise
+
+
+def _has_loaded_libraries(data: Path, configuration: str) -> bool:
+    """True if a server with this file has got that far. It then records its command line."""
+    options = data / "postmaster.opts"
+    return options.exists() and os.fsencode(configuration) in options.read_bytes()
+
+
+def _describe_missing(data: Path, programs: Path, libraries: Libraries, loaded: Collection[str], manager: str) -> str:
+    lacking, major = libraries.lacking(programs), major_of(data)
+    broken = [name for name in libraries.choices(programs)[0] if name not in loaded]
+    if lacking:
+        cause = f"This pod lacks the library {', '.join(lacking)} for PostgreSQL {major}"
+    elif broken:
+        cause = f"PostgreSQL {major} does not start with the libraries {', '.join(broken)}"
+    else:
+        cause = "Neither the backup nor this cluster preloads its library"
+    return (
+        f"the WAL has records of an extension (resource manager {manager}). {cause}. To fix: add the extension's image "
+        "to spec.extensions, and its library to spec.extensions.preload"
+    )
 
 
 @contextlib.contextmanager
@@ -203,12 +221,14 @@ def standby(data: Path, programs: Path, settings: Mapping[str, str], environment
     """
     (data / "standby.signal").touch(mode=0o600)
     command = [str(programs / "postgres"), "-D", str(data)]
-    with _own_configuration(data) as own, _running(command, {**own, **_ISOLATED, **settings}, environment, None):
-        yield
+    with _own_files(data) as own:
+        chosen = parameters(data, programs, Libraries.of(data).choices(programs)[0], {**own, **settings})
+        with _running(command, chosen, environment, None):
+            yield
 
 
 @contextlib.contextmanager
-def _own_configuration(data: Path) -> Iterator[dict[str, str]]:
+def _own_files(data: Path) -> Iterator[dict[str, str]]:
     """Yield the parameters that make a server ignore the configuration files of ``data``."""
     with tempfile.TemporaryDirectory(prefix="pgr-") as directory:
         configuration = Path(directory, "postgresql.conf")
@@ -217,17 +237,14 @@ def _own_configuration(data: Path) -> Iterator[dict[str, str]]:
         )
         Path(directory, "hba").write_text("local all all trust\n")
         Path(directory, "ident").touch()
-        own = {"config_file": str(configuration), "unix_socket_directories": directory, _origins(data): ORIGINS}
-        if int(major_of(data) or 0) >= SYNCFS_SINCE and has_syncfs(data):
-            own["recovery_init_sync_method"] = "syncfs"
-        yield own
+        yield {"config_file": str(configuration), "unix_socket_directories": directory}
 
 
 @contextlib.contextmanager
 def _running(
-    command: Sequence[str], parameters: Mapping[str, str], environment: Mapping[str, str], log: int | None
+    command: Sequence[str], settings: Mapping[str, str], environment: Mapping[str, str], log: int | None
 ) -> Iterator[subprocess.Popen[bytes]]:
-    options = [argument for name, value in parameters.items() for argument in ("-c", f"{name}={value}")]
+    options = [argument for name, value in settings.items() for argument in ("-c", f"{name}={value}")]
     # The server must exit if this program dies, because nothing else would stop it.
     server = subprocess.Popen([*command, *options], env=environment, stderr=log, preexec_fn=bound_to_this())
     try:
@@ -241,15 +258,7 @@ def _running(
 
 def prepared_transactions(data: Path, programs: Path) -> int:
     """Return the ``max_prepared_transactions`` that ``data`` last ran with. Recovery fails with too few."""
-    command = [str(programs / "pg_controldata"), str(data)]
-    control = subprocess.run(command, env={**os.environ, "LC_ALL": "C"}, capture_output=True, check=False).stdout
-    setting = re.search(rb"max_prepared_xacts setting: +(\d+)", control)
-    return int(setting[1]) if setting else 0
-
-
-def _origins(data: Path) -> str:
-    """Return the parameter that limits replication origins in the version of ``data``."""
-    return "max_active_replication_origins" if int(major_of(data) or 0) >= 18 else "max_replication_slots"
+    return int(control_settings(data, programs).get("max_prepared_transactions", 0))
 
 
 def _await_recovery(server: subprocess.Popen[bytes], data: Path) -> None:

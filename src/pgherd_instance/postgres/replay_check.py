@@ -22,6 +22,7 @@ from pgarchive.catalog import Found
 from pgarchive.choose import Impossible
 from pgarchive.errors import ArchiveError, Damaged
 from pgarchive.names import Timeline, history_file, parse_lsn
+from pgherd_instance.postgres.private_settings import Libraries
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import SHORT_REPLAY
@@ -92,7 +93,14 @@ class ReplayCheck:
             raise ShortReplay(replayed.refusal(found, end, self._cause), self.data) from None
 
     def report(self) -> str:
-        """Describe the finished replay. One without a limit also gets what was archived since the plan."""
+        """Describe the finished replay, and name the libraries without which some of its tables may be unusable."""
+        if dropped := ", ".join(Libraries.of(self.data).dropped):
+            fix = "If the data needs it, add it to spec.extensions.preload or shared_preload_libraries"
+            return f"{self._reached()}; the backup preloaded {dropped}, and this cluster does not. {fix}"
+        return self._reached()
+
+    def _reached(self) -> str:
+        """A replay without a limit also gets what was archived since the plan."""
         found, choice = self.found, self.found.choice
         if found.limit.is_limited or self._last_transaction == choice.last_commit:
             return choice.report

@@ -70,8 +70,7 @@ def test_the_old_server_can_lock_all_tables_without_a_change_that_replicas_see(t
         before = recorded_limits(layout)
         for number in range(100_000, 130_000):
             (database.data / f"base/1/{number}").touch()
-        name, _, value = room_for_locks(layout, str(major), 1).removeprefix("-c ").partition("=")
-        with database.running(**{name: value}) as connection:
+        with database.running(**room_for_locks(layout, str(major), 1)) as connection:
             assert connection.execute(locks).fetchone() == (30000,)
         assert recorded_limits(layout) == before
 

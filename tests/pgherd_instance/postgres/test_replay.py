@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shlex
 import shutil
 
 import pytest
@@ -11,18 +10,16 @@ import pytest
 from pgherd_instance.postgres.replay import replay
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import VolumeLayout
-from tests.pgarchive.databases import AS_USER, restore_command, source
+from tests.pgarchive.databases import restore_command, source
 from tests.pgarchive.servers import MAJOR
+from tests.pgherd_instance.postgres.private_programs import programs_of
 from tests.support.servers.postgresql_server import binaries
 
 pytestmark = pytest.mark.system
 
 
 def test_neither_fs_group_nor_more_prepared_transactions_stop_a_recovery(tmp_path):
-    for name in ("postgres", "pg_controldata"):
-        command = shlex.join([*AS_USER, str(binaries(MAJOR) / "bin" / name)])
-        (tmp_path / name).write_text(f'#!/bin/sh\nexec {command} "$@"\n')
-        (tmp_path / name).chmod(0o755)
+    programs = programs_of(binaries(MAJOR), tmp_path)
     with source(MAJOR) as original:
         layout, settings = VolumeLayout(original.database.data), {"restore_command": restore_command(original.root)}
         shutil.copytree(layout.data, layout.staging)
@@ -31,7 +28,7 @@ def test_neither_fs_group_nor_more_prepared_transactions_stop_a_recovery(tmp_pat
 
         layout.staging.chmod(0o2770)
         with pytest.raises(InstanceError):
-            replay(layout.staging, tmp_path, settings, os.environ)
+            replay(layout.staging, programs, settings, os.environ)
         layout.make_private()
-        replay(layout.staging, tmp_path, settings, os.environ)
+        replay(layout.staging, programs, settings, os.environ)
         assert len(os.listdir(layout.staging / "pg_twophase")) == 1

@@ -42,7 +42,7 @@ from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.copy import restored_data
 from pgherd_instance.postgres import archive_copy, extended_installation, older_server
 from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
-from pgherd_instance.postgres.replay import beside_original, prepared_transactions, recovered
+from pgherd_instance.postgres.replay import MissingLibrary, beside_original, prepared_transactions, recovered
 from pgherd_instance.system import signals, tablespaces, user
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import VolumeLayout, major_of
@@ -224,7 +224,7 @@ def _recover_and_read(environment: Environment, source: Source, headroom: Headro
             count = examine(programs, socket, environment.superuser.name)
             _finish_restore(environment, data, programs, socket)
             return count
-    except NoHeadroom:
+    except (NoHeadroom, MissingLibrary):
         raise
     except tablespaces.SharedTablespace as error:
         raise Inconclusive(f"{error}. To fix: take a new backup") from None

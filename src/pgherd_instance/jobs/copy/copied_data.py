@@ -24,9 +24,10 @@ from pgherd_instance.generations import journal, timelines
 from pgherd_instance.generations.journal import Journal, Phase
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy import new_cluster, new_data, restored_data
-from pgherd_instance.postgres import obstacles, older_server, older_target, remote_access
+from pgherd_instance.postgres import obstacles, older_server, older_target, remote_access, sessions
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
+from pgherd_instance.postgres.private_settings import PRELOADED
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import Check, beside_original, recovered, replay
 from pgherd_instance.postgres.wal_placement import place_wal
@@ -36,8 +37,7 @@ from pgherd_instance.system.volume import major_of
 
 logger = logging.getLogger(__name__)
 
-PRELOADED = "shared_preload_libraries"
-KEEP_WAL = {"archive_mode": "on", "archive_command": "", "wal_level": "replica"}
+KEEP_WAL = {"archive_mode": "on", "archive_command": ""}
 """Without a command, PostgreSQL keeps the new timeline's files until the cluster's own server archives them."""
 
 
@@ -45,13 +45,12 @@ KEEP_WAL = {"archive_mode": "on", "archive_command": "", "wal_level": "replica"}
 class Copy:
     """A copy in the staging directory ``layout.data``, which will become ``data``.
 
-    ``target`` is this pod's major version. ``libraries`` is its ``shared_preload_libraries``.
+    ``target`` is this pod's major version.
     """
 
     layout: InstanceLayout
     data: Path
     target: str
-    libraries: str
     check: Check | None = None
     """Set for a recovery from an archive."""
     is_clone: bool = False
@@ -62,9 +61,8 @@ class Copy:
         """Start a copy. ``patroni`` is the content of patroni.yml. Files of an earlier attempt may still exist."""
         layout = replace(InstanceLayout.configured(patroni), data=new_data.staging(data))
         delete_scratch(layout.new)
-        postgresql = patroni["postgresql"]
-        target = Path(postgresql["bin_dir"]).parent.name
-        return cls(layout, data, target, postgresql.get("parameters", {}).get(PRELOADED, ""), is_clone=is_clone)
+        target = Path(patroni["postgresql"]["bin_dir"]).parent.name
+        return cls(layout, data, target, is_clone=is_clone)
 
     def require(self, source: str) -> None:
         """Raise ConfigurationError if this pod cannot use or upgrade data of major version ``source``."""
@@ -132,8 +130,7 @@ class Copy:
 
         :raises InstanceError: the copy does not start.
         """
-        libraries = new_cluster.loadable(self.layout, self.target, self.libraries)
-        restored_data.prepare_stopped(self.layout, self.layout.data, libraries=libraries)
+        restored_data.prepare_stopped(self.layout, self.layout.data)
         self.move_into_place()
 
     def move_into_place(self) -> None:
@@ -147,8 +144,7 @@ class Copy:
         self, source: str, settings: Mapping[str, str], environment: Mapping[str, str], log: int | None
     ) -> None:
         """Finish recovery, run the upgrade checks, and create the empty cluster of the new version."""
-        layout, libraries = self.layout, new_cluster.loadable(self.layout, source, self.libraries)
-        settings = {**settings, PRELOADED: libraries}
+        layout = self.layout
         with recovered(layout.data, self._programs(source), settings, environment, log, self.check) as socket:
             conninfo = make_conninfo(host=socket, user=layout.superuser.name, dbname="postgres")
             if self.is_clone:
@@ -162,6 +158,8 @@ class Copy:
                 raise InstanceError(f"cannot upgrade to PostgreSQL {self.target}: {complaints}. {_workaround(source)}")
             new_cluster.create_cluster(layout, self.target, conninfo)
             older_target.adapt_copy(conninfo, self._programs(self.target))
+            with sessions.connect(conninfo) as server:
+                libraries = sessions.value(server, f"SHOW {PRELOADED}")
         # pg_upgrade starts both servers with their own configuration, and the copy's refers to the source machine.
         (layout.data / "postgresql.conf").write_text(f"{PRELOADED} = '{libraries}'\n")
         (layout.data / "pg_hba.conf").write_text("local all all trust\n")

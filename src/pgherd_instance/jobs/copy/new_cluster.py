@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from pgherd_instance.config import machine, output_plugins
-from pgherd_instance.config.defaults import library_names
+from pgherd_instance.config import output_plugins
 from pgherd_instance.generations import timelines
 from pgherd_instance.postgres import sessions, upgrade_cost
 from pgherd_instance.postgres.data_directory import delete_scratch
+from pgherd_instance.postgres.private_settings import installed
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.sessions import Session, value
 from pgherd_instance.system.errors import InstanceError
@@ -25,8 +25,6 @@ LIMITS = (
     "max_connections", "max_locks_per_transaction", "max_prepared_transactions", "max_replication_slots",
     "max_wal_senders", "max_worker_processes", "wal_level",
 )  # fmt: skip
-NEVER_PRELOADED = frozenset({"bg_mon"})
-"""Libraries that would open their own port, even in the servers that ``pg_upgrade`` starts."""
 
 
 def create_cluster(layout: InstanceLayout, target: str, conninfo: str) -> None:
@@ -84,14 +82,8 @@ def settings(server: Session, layout: InstanceLayout, target: str) -> str:
     # pg_upgrade refuses a slot whose plugin the new server does not allow.
     plugins = output_plugins.allowing(layout.bin_dir(target), value(server, PLUGINS))
     lines += [f"{name} = '{setting}'" for name, setting in plugins.items()]
-    libraries = loadable(layout, target, value(server, "SHOW shared_preload_libraries"))
+    libraries = ",".join(installed(layout.bin_dir(target), value(server, "SHOW shared_preload_libraries")))
     return "\n".join(["", *lines, f"shared_preload_libraries = '{libraries}'", ""])
-
-
-def loadable(layout: InstanceLayout, major: str, libraries: str) -> str:
-    """Filter ``shared_preload_libraries`` to those that this version has and that are safe in a second server."""
-    usable = machine.libraries(layout.bin_dir(major)) - NEVER_PRELOADED
-    return ",".join(name for name in library_names(libraries) if name in usable)
 
 
 def altered(layout: InstanceLayout, target: str) -> Iterator[str]:

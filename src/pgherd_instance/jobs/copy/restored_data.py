@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import logging
 import os
-from dataclasses import replace
 from pathlib import Path
 
 import psycopg
@@ -16,9 +15,9 @@ from psycopg.conninfo import make_conninfo
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.jobs.upkeep.repair import Repair
 from pgherd_instance.postgres import gate, remote_access, sessions
-from pgherd_instance.postgres.data_directory import recorded_limits
+from pgherd_instance.postgres.private_settings import PORT
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.postgres.replay import NO_WORKERS, PORT, private_server
+from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.volume import VolumeLayout, major_of
 from pgjobs.remote_access import CLEAR_PASSWORDS
@@ -27,15 +26,9 @@ from pgjobs.sort_order import CHECK_FIRST
 logger = logging.getLogger(__name__)
 
 
-def prepare_stopped(layout: InstanceLayout, data: Path, *, replaces_source: bool = False, libraries: str = "") -> None:
-    """Start ``data`` for :func:`prepare`. ``libraries`` are preloaded, because recovery may need them."""
-    programs = layout.bin_dir(major_of(data))
-    settings = {
-        **recorded_limits(replace(layout, data=data)),
-        **NO_WORKERS,
-        "shared_preload_libraries": libraries,
-        "synchronous_standby_names": "",
-    }
+def prepare_stopped(layout: InstanceLayout, data: Path, *, replaces_source: bool = False) -> None:
+    """Start ``data`` for :func:`prepare`."""
+    programs, settings = layout.bin_dir(major_of(data)), {"synchronous_standby_names": ""}
     with private_server(data, programs, settings, layout.environment()) as socket:
         prepare(login(socket, layout.superuser.name), data, replaces_source=replaces_source)
 

@@ -19,6 +19,7 @@ from pgherd_instance.jobs.logical_upgrade.preparation import WAL_FOR_COPIES, pri
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.data_directory import delete_scratch, recorded_limits
+from pgherd_instance.postgres.private_settings import NO_WORKERS
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.system.errors import InstanceError
@@ -28,6 +29,7 @@ logger = logging.getLogger(__name__)
 TIMEOUT = 30.0
 """Seconds allowed for the last changes. It is fixed, because clients wait. :mod:`follower` has applied the backlog."""
 PUBLISHER_SETTINGS = {
+    **NO_WORKERS,
     "port": PORT,
     # Enough for all slots that exist in the data directory.
     "max_replication_slots": "1000",
@@ -42,7 +44,7 @@ def complete(layout: InstanceLayout, entry: Journal) -> None:
     programs = layout.bin_dir(entry.source)
     try:
         with private_server(
-            layout.data, programs, {**PUBLISHER_SETTINGS, **recorded_limits(layout)}, layout.environment()
+            layout.data, programs, {**recorded_limits(layout), **PUBLISHER_SETTINGS}, layout.environment()
         ) as socket:
             source = private_conninfo(layout, socket)
             databases = publisher.databases(source)

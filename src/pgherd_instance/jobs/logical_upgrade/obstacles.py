@@ -7,6 +7,7 @@ last logical upgrade, which are dropped before the next one begins.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 
 from psycopg import sql
 
@@ -14,7 +15,7 @@ from pgherd_instance.config import output_plugins
 from pgherd_instance.jobs.bootstrap.upgrade_objects import NAME
 from pgherd_instance.jobs.logical_upgrade import publisher
 from pgherd_instance.jobs.logical_upgrade.publisher import connected
-from pgherd_instance.postgres import sessions
+from pgherd_instance.postgres import private_settings, sessions
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.replication import limits, publishable
@@ -39,6 +40,13 @@ SELECT n.nspname, c.relname
 FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
 WHERE c.relkind = 'r' AND c.relpersistence = 'u' AND n.nspname <> %s ORDER BY 1, 2
 """
+PROGRAMS = "SELECT setting FROM pg_catalog.pg_config WHERE name = 'BINDIR'"
+NEEDED_LIBRARIES = """
+SELECT DISTINCT probin FROM pg_catalog.pg_proc WHERE probin IS NOT NULL AND oid IN (
+    SELECT amhandler::oid FROM pg_catalog.pg_am UNION ALL SELECT typinput::oid FROM pg_catalog.pg_type
+    UNION ALL SELECT evtfoid FROM pg_catalog.pg_event_trigger WHERE evtenabled <> 'D') ORDER BY 1
+"""
+"""Those that a subscriber loads to write rows or to run DDL."""
 
 
 def find(conninfo: str, target: int) -> Iterator[Obstacle]:
@@ -50,6 +58,7 @@ def find(conninfo: str, target: int) -> Iterator[Obstacle]:
         with connected(conninfo, database) as server:
             yield from _of_database(server, database)
             yield from _of_subscriber(server, database, target)
+            yield from _of_libraries(server, database)
             yield from _of_rollback(server, database)
 
 
@@ -111,6 +120,15 @@ def _of_subscriber(server: Session, database: str, target: int) -> Iterator[Obst
     for name, value in limits.misreading_settings(server):
         fix = f"ALTER ROLE {sql.Identifier(server.info.user).as_string()} SET {name} = {value}, or {IN_PLACE}"
         yield Obstacle(f"with its value of {name}, database {database} would misread replicated rows", fix)
+
+
+def _of_libraries(server: Session, database: str) -> Iterator[Obstacle]:
+    """Yield the libraries that the data needs, and that a subscriber leaves out because of their workers."""
+    programs = Path(sessions.value(server, PROGRAMS))
+    preloaded = private_settings.installed(programs, sessions.value(server, "SHOW shared_preload_libraries"))
+    for name in private_settings.installed(programs, *(file for (file,) in server.execute(NEEDED_LIBRARIES))):
+        if name in preloaded and private_settings.starts_workers(name, programs):
+            yield Obstacle(f"database {database} needs the library {name}, whose workers would run twice", IN_PLACE)
 
 
 def _of_rollback(server: Session, database: str) -> Iterator[Obstacle]:

@@ -128,7 +128,7 @@ def subscriber_server(
     Its subscriptions find the publisher through the libpq variables in ``publisher_at``, which keeps the password out
     of the catalog.
     """
-    return private_server(data, layout.bin_dir(major_of(data)), settings, publisher_at)
+    return private_server(data, layout.bin_dir(major_of(data)), settings, publisher_at, locks_all_tables=True)
 
 
 def private_conninfo(layout: InstanceLayout, socket: str) -> str:
@@ -167,10 +167,9 @@ def _copy(layout: InstanceLayout, source: str, target: str) -> str:
     environment = {**layout.environment(), "PGPASSWORD": replication.password}
     reached = f"host={server['host']} port={server['port']} user={replication.name}"
     with connected(source, "postgres") as primary:
-        libraries = sessions.value(primary, "SHOW shared_preload_libraries")
         primary.execute(MAKE_SLOT, (COPY_SLOT,))
     # The upgraded cluster is created next to the copy, as for a clone of an older version.
-    copy = Copy(replace(layout, data=layout.new), layout.new, target, libraries)
+    copy = Copy(replace(layout, data=layout.new), layout.new, target)
     program = layout.program(major_of(layout.data), "pg_basebackup")
     command = [program, "--pgdata", str(copy.layout.data), "--dbname", reached]
     basebackup.run([*command, "--slot", COPY_SLOT, "--no-sync"], environment)

@@ -16,13 +16,13 @@ from pathlib import Path
 
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from pgherd_instance.jobs.copy.new_cluster import loadable
 from pgherd_instance.jobs.cutover.checks import Refused
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.pg_upgrade import quoted_error
+from pgherd_instance.postgres.private_settings import PORT
 from pgherd_instance.postgres.programs import InstanceLayout, run
-from pgherd_instance.postgres.replay import PORT, private_server
+from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.system.volume import VolumeLayout
 
 DUMP_OPTIONS = ("--binary-upgrade", "--quote-all-identifiers", "--no-sync", "--lock-wait-timeout=10s")
@@ -112,12 +112,8 @@ class _Trial:
 def _empty_server(layout: InstanceLayout, target: str, conninfo: str) -> Iterator[_Trial]:
     """Run a copy of the new cluster with little memory and WAL. It takes the space that the snapshot gets later."""
     with sessions.connect(conninfo) as server:
-        libraries = loadable(layout, target, sessions.value(server, "SHOW shared_preload_libraries"))
-        locks = sessions.value(server, "SHOW max_locks_per_transaction")
         wal_size = sessions.value(server, _TWO_SEGMENTS)
     settings = {
-        "shared_preload_libraries": libraries,
-        "max_locks_per_transaction": locks,
         "min_wal_size": wal_size,
         "max_wal_size": wal_size,
         "shared_buffers": "16MB",
