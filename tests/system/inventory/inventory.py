@@ -31,6 +31,8 @@ _DATABASE = re.compile(r'^-- Database "(.*)" dump\n', re.MULTILINE)
 _NOISE = re.compile(r"^(--.*|\\.*|SET \w+ = .*;|SELECT pg_catalog\.set_config\(.*|)$\n?", re.MULTILINE)
 _NOT_NULL = re.compile(r" CONSTRAINT \w+_not_null(?= NOT NULL)|^ +(CONSTRAINT \w+ )?NOT NULL \w+,\n", re.MULTILINE)
 """What PostgreSQL 18 adds to the definition of a table, because it stores ``NOT NULL`` as a constraint."""
+_HELPERS = re.compile(r"inv_databases: (?!.*DATABASE)")
+"""The fixture's second database comes from ``template0``, and is empty until a promotion adds the image's helpers."""
 _GLOBALS = {
     r"(?:CREATE|ALTER) ROLE (\S+?)(?:;| WITH .*)": "ROLE",
     r"ALTER ROLE (\S+ SET \S+) .*": "ROLE SETTING",
@@ -157,7 +159,8 @@ def take(server: Server, *, only_fixture: bool = False) -> Inventory:
     for database in databases:
         with server.connect(database) as session:
             items |= {_prefix(server, database) + key: value for key, value in _queried(session)}
-    return {key: value for key, value in items.items() if not only_fixture or part_of(key)}
+    judged = (key for key in items if not _HELPERS.match(key) and (part_of(key) or not only_fixture))
+    return {key: items[key] for key in judged}
 
 
 def compare(before: Inventory, after: Inventory) -> list[Difference]:
