@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from msgspec import UNSET, Struct, UnsetType
 
+from pgjobs.declared import Declared
+
 
 class CutoverArguments(Struct, frozen=True, kw_only=True):
     """The arguments that these jobs share. ``rollback`` and ``copy`` have no others."""
@@ -21,6 +23,8 @@ class UpgradeArguments(CutoverArguments, frozen=True, kw_only=True):
     """Upgrade by logical replication instead of in place."""
     rollback: bool = True
     """Let a replica keep the previous data."""
+    declared: Declared | UnsetType = UNSET
+    """What the manifest declares, for the fixes of the checks. Omitted if it declares nothing."""
 
 
 class RestoreArguments(CutoverArguments, frozen=True, kw_only=True):

@@ -12,18 +12,19 @@ from pgherd.api.manifest.extensions import Extension
 from pgherd.errors import DatabaseError, Unreachable
 from pgherd.postgres.connection import Address
 from pgherd.postgres.extension_uses import read_uses
+from pgjobs.declared import NOTHING, Declared
 
 SHOWN = 3
 
 
 async def used_extensions(
-    removed: Sequence[Extension], addresses: Sequence[Address], libraries: str
+    removed: Sequence[Extension], addresses: Sequence[Address], libraries: str, declared: Declared = NOTHING
 ) -> Mapping[str, str]:
     """Return entry name → why it must stay. The superuser's ``addresses`` are tried in order."""
     reason = "the cluster has no leader"
     for address in addresses:
         try:
-            uses = await read_uses(address, removed, libraries)
+            uses = await read_uses(address, removed, libraries, declared)
         except (DatabaseError, Unreachable) as error:
             reason = str(error)
         else:

@@ -19,6 +19,7 @@ from http import HTTPStatus
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.desired.context import Context
+from pgherd.desired.declared import declared_objects
 from pgherd.desired.patroni.current_parameters import current_parameters
 from pgherd.desired.patroni.current_rules import current_rules
 from pgherd.desired.patroni.dynamic_configuration import same_value
@@ -131,7 +132,7 @@ class Trials:
             reason = "whether slots or prepared transactions need the current value, which the operator checks itself"
             untried = dict.fromkeys(_paths(values), Obstacle(ObstacleKind.NOT_ASKED, reason))
             return replace(results, untried={**results.untried, **untried})
-        return replace(results, needed=dict(still_needed(values, used)))
+        return replace(results, needed=dict(still_needed(values, used, declared_objects(ctx, observed.resource))))
 
     async def _answer(self, attempt: _Attempt, now: int) -> TrialResults:
         observed = attempt.observed

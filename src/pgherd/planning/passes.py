@@ -18,6 +18,7 @@ from pgherd.desired.advice.advice import advice
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import role_secrets
+from pgherd.desired.declared import declared_objects
 from pgherd.desired.names import ServiceRole, pooler_name
 from pgherd.desired.patroni.current_rules import current_rules, own_rules
 from pgherd.desired.patroni.unusable_parameters import unusable_parameters
@@ -234,7 +235,8 @@ async def _with_evidence(
     if has_access and (removed := removed_extensions(observed, requested.postgresql)):
         # A parameter that is held back may still load one of their libraries.
         libraries = own_libraries(await computed(effective_context, observed, requested))
-        used = await used_extensions(removed, superuser_addresses(observed, requested), libraries)
+        declared = declared_objects(requested, observed.resource)
+        used = await used_extensions(removed, superuser_addresses(observed, requested), libraries, declared)
         observed = replace(observed, used_extensions=used)
     return observed
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 
 from pgherd.api.manifest.extensions import Extension
 from pgherd.postgres.connection import Address, Connection, connect, fetch
+from pgjobs.declared import NOTHING, Declared
 
 _PROVIDED = """
 SELECT pg_read_file(file) FROM pg_config, concat(setting, '/declared-extensions.json') AS file
@@ -42,17 +43,21 @@ WHERE probin IS NOT NULL AND NOT EXISTS (
 
 @dataclass(frozen=True)
 class _Use:
-    """``kind`` is ``extensions`` or ``libraries``."""
+    """``kind`` is ``extensions`` or ``libraries``. ``edit`` is needed first, if the manifest declares the use."""
 
     kind: str
     name: str
     user: str
+    edit: str = ""
 
     def __str__(self) -> str:
-        return f"{self.user} {'has the extension' if self.kind == 'extensions' else 'needs the library'} {self.name}"
+        use = f"{self.user} {'has the extension' if self.kind == 'extensions' else 'needs the library'} {self.name}"
+        return f"{use} (first {self.edit})" if self.edit else use
 
 
-async def read_uses(address: Address, removed: Sequence[Extension], libraries: str) -> Mapping[str, Sequence[str]]:
+async def read_uses(
+    address: Address, removed: Sequence[Extension], libraries: str, declared: Declared = NOTHING
+) -> Mapping[str, Sequence[str]]:
     """Return entry name → its uses, for the ``removed`` entries that have any.
 
     ``libraries`` are those that the manifest's parameters load. Raises Unreachable or DatabaseError.
@@ -64,10 +69,11 @@ async def read_uses(address: Address, removed: Sequence[Extension], libraries: s
             return {}
         databases = [name for (name,) in await fetch(connection, DATABASES)]
         loaded = [("spec.postgresql.parameters", libraries), *await fetch(connection, LOADED)]
-    uses = [use for user, names in loaded for use in _libraries(user, names)]
+    edits = {f"replication slot {name}": edit for name, edit in declared.slots.items()}
+    uses = [replace(use, edit=edits.get(user, "")) for user, names in loaded for use in _libraries(user, names)]
     for database in databases:
         async with connect(replace(address, database=database)) as connection:
-            uses += await _inside(connection, database)
+            uses += await _inside(connection, database, declared.extensions.get(database, {}))
     staying = [files for name, files in provided.items() if name not in {one.name for one in removed}]
     uses = [use for use in uses if not any(use.name in files[use.kind] for files in staying)]
     found = {one.name: list(_of(one, provided[one.name], uses)) for one in removed if one.name in provided}
@@ -81,9 +87,9 @@ def _of(entry: Extension, files: Mapping[str, Sequence[str]], uses: Sequence[_Us
             yield str(use)
 
 
-async def _inside(connection: Connection, database: str) -> list[_Use]:
+async def _inside(connection: Connection, database: str, edits: Mapping[str, str]) -> list[_Use]:
     names = await fetch(connection, "SELECT extname FROM pg_extension ORDER BY 1")
-    uses = [_Use("extensions", name, f"database {database}") for (name,) in names]
+    uses = [_Use("extensions", name, f"database {database}", edits.get(name, "")) for (name,) in names]
     for function, library in await fetch(connection, _FUNCTIONS):
         uses += _libraries(f"function {function} in database {database}", library)
     return uses

@@ -18,6 +18,7 @@ from pgherd_instance.postgres.private_settings import PORT
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import private_server
 from pgherd_instance.postgres.sessions import Session
+from pgjobs.declared import NOTHING, Declared
 from pgjobs.sort_order import IN_USE, Collation, SortOrder
 
 PREPARED = "SELECT gid, database FROM pg_catalog.pg_prepared_xacts ORDER BY prepared"
@@ -35,6 +36,11 @@ WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'm', 'i')
   AND n.nspname NOT IN ('pg_catalog', 'information_schema') AND n.nspname !~ '^pg_(toast|temp)'
 ORDER BY 1, 2, 3
 """
+UNFINISHED_COPIES = """
+SELECT subname, subenabled, min(srrelid::pg_catalog.regclass::text)
+FROM pg_catalog.pg_subscription_rel JOIN pg_catalog.pg_subscription AS s ON s.oid = srsubid
+WHERE srsubstate NOT IN ('i', 'r') GROUP BY 1, 2 ORDER BY 1
+"""
 
 
 @dataclass(frozen=True)
@@ -48,7 +54,7 @@ class Obstacle:
         return f"{self.problem}. To fix: {self.fix}"
 
 
-def find(conninfo: str, target: str, extension_directory: Path) -> Iterator[Obstacle]:
+def find(conninfo: str, target: str, extension_directory: Path, declared: Declared = NOTHING) -> Iterator[Obstacle]:
     """Yield the obstacles, given the directory with the new version's extension files. Raises psycopg.Error."""
     with sessions.connect(conninfo) as server:
         for gid, database in server.execute(PREPARED).fetchall():
@@ -58,16 +64,18 @@ def find(conninfo: str, target: str, extension_directory: Path) -> Iterator[Obst
                 f"{in_database(database, fix)}, or COMMIT PREPARED",
             )
     for server in sessions.in_each_database(conninfo):
-        yield from _of_database(server, server.info.dbname, target, extension_directory)
+        yield from _of_database(server, target, extension_directory, declared)
 
 
-def _of_database(server: Session, database: str, target: str, extension_directory: Path) -> Iterator[Obstacle]:
+def _of_database(server: Session, target: str, extension_directory: Path, declared: Declared) -> Iterator[Obstacle]:
+    database = server.info.dbname
     for (name,) in server.execute(EXTENSIONS).fetchall():
         if not (extension_directory / f"{name}.control").exists():
             drop = sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)).as_string(server)
+            fix = declared.removal_of_extension(database, name, in_database(database, drop))
             yield Obstacle(
                 f"the extension {name} of database {database} is not installed for PostgreSQL {target}",
-                f"{in_database(database, drop)}, or use an image that has it",
+                f"{fix}, or use an image that has it",
             )
     for schema, table, column, kind in server.execute(REG_COLUMNS).fetchall():
         change = sql.SQL("ALTER TABLE {} ALTER COLUMN {} TYPE text").format(
@@ -76,6 +84,19 @@ def _of_database(server: Session, database: str, target: str, extension_director
         yield Obstacle(
             f"the column {schema}.{table}.{column} of database {database} has the non-upgradable type {kind}",
             in_database(database, change.as_string(server)),
+        )
+    yield from unfinished_copies(server)
+
+
+def unfinished_copies(server: Session) -> Iterator[Obstacle]:
+    """Yield the subscriptions that are copying a table. That needs a slot whose name an upgrade would change."""
+    database = server.info.dbname
+    for name, is_enabled, table in server.execute(UNFINISHED_COPIES).fetchall():
+        enable = sql.SQL("ALTER SUBSCRIPTION {} ENABLE").format(sql.Identifier(name)).as_string(server)
+        wait = "wait until the copy has finished; pgherd logs shows its errors"
+        yield Obstacle(
+            f"the subscription {name} of database {database} has not finished copying the table {table}",
+            wait if is_enabled else f"{in_database(database, enable)}, and {wait}",
         )
 
 

@@ -10,6 +10,8 @@ from pgherd.client.views.fixes import Circumstances, applicable
 POOL = set_field("connectionPooler.maxDBConnections=80", "needs no restart")
 SHARE = set_field("connectionPooler.mode=transaction", "")
 SWITCHOVER, TERMINATE = Fix("pgherd switchover NAME"), Fix("pgherd terminate NAME 7")
+MEMORY, RESET = Fix("ALTER ROLE shop SET work_mem = '64MB'"), Fix('ALTER ROLE "shop" RESET work_mem')
+DECLARING = {"userOptions": {"shop": {"settings": {"work_mem": "64kB"}}}}
 
 
 @pytest.mark.parametrize(
@@ -22,6 +24,9 @@ SWITCHOVER, TERMINATE = Fix("pgherd switchover NAME"), Fix("pgherd terminate NAM
         (POOL, Circumstances({"connectionPooler": {"maxDBConnections": 60}}, 1, []), [POOL.code]),
         (POOL, Circumstances({"connectionPooler": {"maxDBConnections": 90}}, 1, []), []),
         (POOL, Circumstances({"connectionPooler": {"parameters": {"default_pool_size": "5"}}}, 1, []), [""]),
+        (MEMORY, Circumstances({"userOptions": {"shop": {"settings": {"jit": "off"}}}}, 1, []), [MEMORY.code]),
+        (MEMORY, Circumstances(DECLARING, 1, []), ["pgherd set NAME userOptions.shop.settings.work_mem=64MB"]),
+        (RESET, Circumstances(DECLARING, 1, []), ["pgherd set NAME userOptions.shop.settings.work_mem-"]),
         (SHARE, Circumstances({"enableConnectionPooler": True}, 1, []), [SHARE.code]),
         (SHARE, Circumstances({"connectionPooler": {"mode": "transaction"}}, 1, []), []),
         (set_field("enableConnectionPooler=true", ""), Circumstances({"connectionPooler": {}}, 1, []), [""]),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import shlex
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -15,8 +17,12 @@ from pgdiagnosis.report import Report
 from pgherd.client.queries import json_values
 from pgherd.client.session import Session
 from pgherd.errors import PgherdError
+from pgherd.fields.paths import path_of
 
 _SET = f"pgherd set {CLUSTER} "
+_OF_ROLE = re.compile(
+    r"""ALTER (?:ROLE|USER) "?(.+?)"? (?:RESET ([\w.]+)|SET ([\w.]+) (?:=|TO) '?(.*?)'?);?""", re.IGNORECASE
+)
 _USE_POOLER = "connect to the Service whose name ends in -pooler"
 _SMALLER_POOLS = "if clients already do, lower connectionPooler.maxDBConnections, which applies to each database"
 
@@ -56,6 +62,8 @@ def _adapted(fix: Fix, cause: Cause, cluster: Circumstances) -> Fix | None:
         return fix if fix.signals in cluster.holding else None
     if fix.code == f"pgherd switchover {CLUSTER}":
         return fix if cluster.nodes > 1 else None
+    if edit := _as_edit(fix, cluster.spec):
+        return edit
     field, _, value = fix.code.removeprefix(_SET).partition("=")
     pooler = cluster.spec.get("connectionPooler")
     if field == "enableConnectionPooler" and cluster.spec.get(field, pooler is not None):
@@ -71,3 +79,15 @@ def _adapted(fix: Fix, cause: Cause, cluster: Circumstances) -> Fix | None:
             return None
         return replace(fix, note="causes a rolling update") if pooler.get("sidecar") else fix
     return fix
+
+
+def _as_edit(fix: Fix, spec: Mapping[str, Any]) -> Fix | None:
+    """Return the edit for a role's setting that the manifest declares. The operator would undo the statement."""
+    if (statement := _OF_ROLE.fullmatch(fix.code)) is None:
+        return None
+    role, reset, name, value = statement.groups()
+    settings = ((spec.get("userOptions") or {}).get(role) or {}).get("settings") or {}
+    if (written := next((one for one in settings if one.lower() == (reset or name).lower()), None)) is None:
+        return None
+    path = path_of(("userOptions", role, "settings", written))
+    return Fix(_SET + shlex.quote(f"{path}-" if reset else f"{path}={value}"), fix.note)

@@ -11,11 +11,12 @@ from dataclasses import dataclass
 from pgherd.desired.patroni.server_parameters import amount
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.errors import Fault
+from pgjobs.declared import NOTHING, Declared
 from pgjobs.image_defaults import IMAGE_PARAMETERS
 
 WAL_LEVEL, SLOTS, PREPARED = "wal_level", "max_replication_slots", "max_prepared_transactions"
 DEFAULT_LIMITS = {SLOTS: str(IMAGE_PARAMETERS[SLOTS]), PREPARED: "0"}
-_DROP = "to change it, drop unused slots with SELECT pg_drop_replication_slot('NAME')"
+_DROP = "drop unused slots with SELECT pg_drop_replication_slot('NAME')"
 
 
 @dataclass(frozen=True)
@@ -37,7 +38,9 @@ def lowered(present: Mapping[str, str], desired: Mapping[str, str]) -> dict[str,
     return {name: value for name, value in desired.items() if _is_lower(name.lower(), value, before)}
 
 
-def still_needed(values: Mapping[str, str], used: InUse | None) -> Iterator[tuple[str, Fault]]:
+def still_needed(
+    values: Mapping[str, str], used: InUse | None, declared: Declared = NOTHING
+) -> Iterator[tuple[str, Fault]]:
     """Yield the lowered parameters that must keep their value. If ``used`` was not read, these are all."""
     for name, value in values.items():
         path, key = f"{PARAMETERS}.{name}", name.lower()
@@ -47,13 +50,18 @@ def still_needed(values: Mapping[str, str], used: InUse | None) -> Iterator[tupl
             yield name, Fault(path, problem, "wait, or check them and set the value with patronictl edit-config")
         elif key == WAL_LEVEL and used.logical_slots:
             problem = f"PostgreSQL would not start while logical slots exist ({', '.join(used.logical_slots)})"
-            yield name, Fault(path, problem, _DROP)
+            yield name, Fault(path, problem, _removal(used.logical_slots, declared))
         elif key == SLOTS and len(used.slots) > limit:
             problem = f"PostgreSQL would not start with fewer than its {len(used.slots)} slots"
-            yield name, Fault(path, f"{problem} ({', '.join(used.slots)})", _DROP)
+            yield name, Fault(path, f"{problem} ({', '.join(used.slots)})", _removal(used.slots, declared))
         elif key == PREPARED and used.prepared > limit:
             problem = f"PostgreSQL would not start with fewer than its {used.prepared} prepared transactions"
             yield name, Fault(path, problem, "to change it, commit or roll back those in pg_prepared_xacts")
+
+
+def _removal(slots: Sequence[str], declared: Declared) -> str:
+    ways = dict.fromkeys(declared.removal_of_slot(name, _DROP) for name in slots)
+    return f"to change it, {', or '.join(ways)}"
 
 
 def _is_lower(name: str, value: str, before: Mapping[str, str]) -> bool:

@@ -12,8 +12,11 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from msgspec import UNSET
+
 import pgjobs
 from pgherd.api.operation import Phase
+from pgherd.desired.declared import declared_objects
 from pgherd.desired.version import raised_version, upgrade_target
 from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import runs_script
@@ -45,6 +48,7 @@ from pgherd.plan.windows import held_until_window
 from pgjobs import Goal, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import UpgradeArguments
+from pgjobs.declared import NOTHING
 from pgjobs.keys import UPGRADE_FAILED_AT, UPGRADE_SUCCEEDED_AT
 
 FIRST_CHECK = "check before the former data go"
@@ -192,11 +196,13 @@ def _begin(cluster: Cluster, operation: PostgresOperation, *, only_check: bool) 
 def _start(cluster: Cluster, operation: PostgresOperation, leader: Instance, *, only_check: bool) -> StartUpgrade:
     given, logical = operation.spec.arguments, is_logical(operation)
     goal = Goal.CHECK if only_check else Goal.PREPARE
+    declared = declared_objects(cluster.context, cluster.observed.resource)
     arguments = UpgradeArguments(
         version=given["to"],
         members=len(cluster.observed.instances),
         logical=logical,
         rollback=only_check or logical or given.get("wayBack") != "false",
+        declared=UNSET if declared == NOTHING else declared,
     )
     request = Request.of(pgjobs.UPGRADE, arguments, id=job_id(operation), goal=goal)
     return step_in(leader, operation, StartUpgrade, request=request)

@@ -6,6 +6,7 @@ import os
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+from msgspec import structs
 from patroni.dcs import Cluster
 
 from pgherd_instance.config.environment import parse
@@ -15,6 +16,7 @@ from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy.new_cluster import create_cluster
 from pgherd_instance.jobs.cutover import archive_trial, target_trial
+from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import obstacles, older_target, sessions
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.pg_upgrade import pg_upgrade
@@ -22,24 +24,27 @@ from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.upgrade_cost import EMPTY_CLUSTER, Counts
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.cutover import UpgradeArguments
+from pgjobs.declared import NOTHING, Declared
 
 MAX_LAG = 16 * 1024 * 1024
 """Bytes that a replica may be behind before the primary stops (spec lifecycle 6.4)."""
 
-FindObstacles = Callable[[str], Iterable[obstacles.Obstacle]]
-"""Takes the primary's connection string, and finds the obstacles that only one method of upgrading has."""
+FindObstacles = Callable[[str, Declared], Iterable[obstacles.Obstacle]]
+"""Finds the obstacles that only one method of upgrading has. Its first argument is the primary's connection string."""
 
 
 class Refused(InstanceError):
     """The upgrade cannot start. The message lists each obstacle with its fix."""
 
 
-def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindObstacles) -> None:
+def check(job: Job, request: Journal, of_method: FindObstacles) -> None:
     """Create the new data directory and run all checks. Raises Refused.
 
     It drops the image's own extensions that the new version lacks. If the current server keeps running, the caller
     creates them again.
     """
+    layout, store = job.layout, job.dcs
     if not layout.has(request.target):
         raise Refused(f"PostgreSQL {request.target} is not installed in this pod. To fix: use an image that has it")
     conninfo = sessions.local()
@@ -51,8 +56,9 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindO
     share = run(layout, [layout.program(request.target, "pg_config"), "--sharedir"]).stdout.strip()
     if own_extensions.drop(conninfo, Path(share) / "extension"):
         (layout.directory / own_extensions.NOTE).touch()
-    problems = [*map(str, obstacles.find(conninfo, request.target, Path(share) / "extension"))]
-    problems += map(str, of_method(conninfo))
+    manifest = _declared(job)
+    problems = [*map(str, obstacles.find(conninfo, request.target, Path(share) / "extension", manifest))]
+    problems += map(str, of_method(conninfo, manifest))
     copies = request.kind is Kind.LOGICAL
     problems += map(str, older_target.find(conninfo, layout.bin_dir(request.target), upgrades_copy=copies))
     problems += make_disk_space(layout, conninfo, copies=copies)
@@ -67,6 +73,13 @@ def check(layout: InstanceLayout, store: Dcs, request: Journal, of_method: FindO
         problems.append(failure)
     if problems:
         raise Refused("; ".join(dict.fromkeys(problems)))
+
+
+def _declared(job: Job) -> Declared:
+    """Return what the request names, and Patroni's other slots. Earlier operators name nothing."""
+    named = job.request.arguments_as(UpgradeArguments).declared or NOTHING
+    others = {name: f"remove {name} from spec.patroni.slots" for name in job.dcs.permanent_slots()}
+    return structs.replace(named, slots=others | named.slots)
 
 
 def require_leader(store: Dcs) -> Cluster:

@@ -3,13 +3,11 @@
 From version 17 on, ``pg_upgrade`` migrates slots that are fully consumed. It checks this only after the server has
 stopped, so we check earlier. Slots of older versions are lost, and their consumers would miss all changes until the
 slots are recreated.
-
-Patroni immediately recreates a dropped slot that is listed in ``spec.patroni.slots``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterator
+from collections.abc import Iterator
 from typing import LiteralString
 
 from psycopg import sql
@@ -17,6 +15,7 @@ from psycopg import sql
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.system import lock
+from pgjobs.declared import Declared
 
 CARRIED_OVER_FROM = 17
 SLOTS = """
@@ -34,12 +33,10 @@ DROP: LiteralString = "SELECT pg_drop_replication_slot({})"
 SKIP: LiteralString = "SELECT pg_replication_slot_advance({}, pg_current_wal_lsn())"
 
 
-def find(conninfo: str, source: str, permanent: Container[str]) -> Iterator[Obstacle]:
-    """Yield the obstacles. ``permanent`` are the slots that Patroni maintains. Raises psycopg.Error."""
+def find(conninfo: str, declared: Declared, source: str) -> Iterator[Obstacle]:
+    """Yield the obstacles. Raises psycopg.Error."""
     for slot, database, active, lost in _slots(conninfo):
-        drop = in_database(database, _statement(DROP, slot))
-        if slot in permanent:
-            drop = f"remove {slot} from spec.patroni.slots"
+        drop = declared.removal_of_slot(slot, in_database(database, _statement(DROP, slot)))
         if int(source) < CARRIED_OVER_FROM:
             state = "its consumer is connected" if active else "it is inactive"
             yield Obstacle(

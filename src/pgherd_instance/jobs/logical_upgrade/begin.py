@@ -33,14 +33,14 @@ STAYS_READY = 30.0
 
 def upgrade(job: Job, request: Journal) -> None:
     """Replicate to the new version, and switch to it once the job's goal allows that."""
-    layout, dcs = job.layout, job.dcs
+    layout = job.layout
     if tablespaces.exist(layout.data):
         # The copy would share the tablespace directories with the primary.
         raise checks.Refused(preparation.NO_TABLESPACES)
     if not job.only_checks:
         # The operator deletes the data from before the last upgrade once the check has passed.
         previous.require_none(layout)
-    checks.check(layout, dcs, request, partial(obstacles.find, target=int(request.target)))
+    checks.check(job, request, lambda conninfo, declared: obstacles.find(conninfo, int(request.target), declared))
     own_extensions.create_again(layout)
     delete_scratch(layout.new)
     if job.only_checks:

@@ -20,6 +20,7 @@ from pgherd_instance.postgres.obstacles import Obstacle, in_database
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.replication import limits, publishable
 from pgherd_instance.system.lock import SLOTS
+from pgjobs.declared import NOTHING, Declared
 
 IN_PLACE = "upgrade in place: pgherd upgrade without --strategy"
 SETTING = "SELECT name, setting FROM pg_catalog.pg_settings WHERE name = ANY (%s)"
@@ -49,11 +50,11 @@ SELECT DISTINCT probin FROM pg_catalog.pg_proc WHERE probin IS NOT NULL AND oid 
 """Those that a subscriber loads to write rows or to run DDL."""
 
 
-def find(conninfo: str, target: int) -> Iterator[Obstacle]:
+def find(conninfo: str, target: int, declared: Declared = NOTHING) -> Iterator[Obstacle]:
     """Yield the obstacles. ``conninfo`` connects to the primary as superuser. Raises psycopg.Error."""
     databases = publisher.databases(conninfo)
     with connected(conninfo, "postgres") as server:
-        yield from _of_the_server(server, len(databases))
+        yield from _of_the_server(server, len(databases), declared)
     for database in databases:
         with connected(conninfo, database) as server:
             yield from _of_database(server, database)
@@ -62,7 +63,7 @@ def find(conninfo: str, target: int) -> Iterator[Obstacle]:
             yield from _of_rollback(server, database)
 
 
-def _of_the_server(server: Session, databases: int) -> Iterator[Obstacle]:
+def _of_the_server(server: Session, databases: int, declared: Declared) -> Iterator[Obstacle]:
     names = ["max_replication_slots", "max_wal_senders", "wal_level", output_plugins.PARAMETER]
     settings = {str(name): str(value) for name, value in server.execute(SETTING, (names,)).fetchall()}
     if settings["wal_level"] != "logical":
@@ -81,7 +82,8 @@ def _of_the_server(server: Session, databases: int) -> Iterator[Obstacle]:
                 f'spec.postgresql.parameters.{name}: "{needed}", which restarts each member once',
             )
     for (slot,) in server.execute(OTHER_SLOTS, (SLOTS,)).fetchall():
-        yield Obstacle(f"the logical replication slot {slot} would be lost", f"drop it, or {IN_PLACE}")
+        drop = declared.removal_of_slot(slot, "drop it")
+        yield Obstacle(f"the logical replication slot {slot} would be lost", f"{drop}, or {IN_PLACE}")
     for (name,) in server.execute(SUBSCRIPTIONS, (NAME,)).fetchall():
         yield Obstacle(f"the subscription {name} would be lost", f"drop it, or {IN_PLACE}")
 

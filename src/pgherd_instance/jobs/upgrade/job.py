@@ -44,8 +44,7 @@ def _in_place(job: Job, entry: Journal) -> None:
     if not job.only_checks and rollback.read(layout) is not None:
         previous.require_none(layout)
     preparation.delete_abandoned(layout)
-    of_slots = partial(slots.find, source=entry.source, permanent=job.dcs.permanent_slots())
-    checks.check(layout, job.dcs, entry, of_slots)
+    checks.check(job, entry, partial(slots.find, source=entry.source))
     untried = _try_schema(job, entry)
     keeper, reason = checks.keeper(layout, job.dcs) if keeps else ("", "rollback is disabled")
     if job.only_checks:
