@@ -47,6 +47,19 @@ FROM pg_stat_user_tables WHERE n_tup_ins + n_tup_upd + n_tup_del > 0 ORDER BY n_
 LIMIT 20
 """
 """Each server counts only its own writes, and a crash resets the counters."""
+NOT_RETURNING = """
+SELECT 'the subscription ' || subname || ' of database ' || current_database() || ' continues, but its publisher does '
+       || 'not repeat the changes since the switch. To get them, empty its tables and create it again'
+FROM pg_subscription JOIN pg_database d ON d.oid = subdbid WHERE datname = current_database() AND subname !~ '^pgherd_'
+UNION ALL
+SELECT 'the logical replication slot ' || slot_name || ' is lost, or returns to its position at the switch. '
+       || 'Resynchronize its consumer'
+FROM pg_replication_slots WHERE database = current_database() AND NOT temporary AND slot_name !~ '^pgherd_'
+UNION ALL
+SELECT 'the unlogged tables of database ' || current_database() || ' are empty if the previous data was a replica''s'
+FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r' HAVING count(*) > 0
+"""
+"""What a rollback with a loss does not return as it was at the switch."""
 COUNTED_SINCE = "SELECT to_char(stats_reset AT TIME ZONE 'UTC', 'YYYY-MM-DD HH24:MI:SS') FROM pg_stat_bgwriter"
 
 
@@ -213,14 +226,19 @@ def _tell_unknown_loss(name: str, previous: PreviousData | None) -> None:
 
 async def _tell_loss(session: Session, leader: str, superuser: str, previous: PreviousData | None) -> None:
     """Print the writes that a rollback loses, according to the primary's statistics."""
-    written = []
+    written, others = [], []
     for database in await rows(session, leader, superuser, DATABASES):
         written += await rows(session, leader, superuser, WRITTEN, json.loads(database))
+        others += await rows(session, leader, superuser, NOT_RETURNING, json.loads(database))
     (since,) = await rows(session, leader, superuser, COUNTED_SINCE)
     lost = "all writes since the switch"
     if previous is not None and previous.state:
         output.say(f"The previous version has every row up to this event: {previous.state}.")
         lost = "all writes after that event"
+    if others:
+        output.say("After the rollback:")
+    for line in others:
+        output.say(f"  {line}")
     output.say(f"The rollback loses {lost}. {leader} counted these, in each database's top 20:")
     for line in written or ["none"]:
         output.say(f"  {line}")

@@ -9,16 +9,21 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+import psycopg
+from psycopg.conninfo import make_conninfo
+
 from pgarchive import progress
-from pgherd_instance.postgres import private_settings, upgrade_cost
-from pgherd_instance.postgres.private_settings import LOCKS, USUAL_LOCKS
+from pgherd_instance.postgres import private_settings, sessions, subscription_state, upgrade_cost
+from pgherd_instance.postgres.private_settings import LOCKS, PORT, USUAL_LOCKS
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.upgrade_cost import Counts
 from pgherd_instance.system import threads
+from pgherd_instance.system.errors import InstanceError
 
+LOGIN = "-c search_path=pg_catalog -c default_transaction_read_only=off -c synchronous_commit=local -c role=none"
 _FILE = re.compile(r'^(\S+\.(?:txt|log))$|"([^"]+\.log)"')
 _ERROR = re.compile(r"\b(ERROR|FATAL|PANIC):  |: error: ")
 _PREAMBLE = re.compile(r"--|SELECT pg_catalog\.binary_upgrade_")
@@ -33,13 +38,30 @@ def pg_upgrade(
 ) -> str:
     """Run ``pg_upgrade --link``, and return why it failed, or ''. ``check`` changes nothing, and the server may run.
 
-    ``keeps_wal`` keeps the old server from removing WAL that is not archived.
+    The new data also gets the :mod:`subscription_state`. ``keeps_wal`` keeps the old server from removing WAL that is
+    not archived.
     """
     apart = _options(private_settings.APART)
     old_options = f"{apart} {_keeping_wal(source)}" if keeps_wal else apart
     directory = layout.directory / "work"
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(mode=0o700, parents=True)
+    try:
+        state = None
+        if not check and subscription_state.may_exist(layout.data):
+            with _server(layout, layout.data, source, old_options, directory) as conninfo:
+                state = subscription_state.read(conninfo, source)
+        if failure := _run(layout, source, target, old_options, directory, check=check):
+            return failure
+        if state:
+            with _server(layout, layout.new, target, apart, directory) as conninfo:
+                subscription_state.write(conninfo, state)
+    except (InstanceError, psycopg.Error) as error:
+        return f"cannot carry the subscriptions: {sessions.described(error)}"
+    return ""
+
+
+def _run(layout: InstanceLayout, source: str, target: str, old_options: str, directory: Path, *, check: bool) -> str:
     jobs = upgrade_cost.jobs()
     # A socket path is limited to 107 bytes.
     with tempfile.TemporaryDirectory(prefix="pgu-") as sockets:
@@ -53,13 +75,38 @@ def pg_upgrade(
             f"--jobs={jobs}",
             f"--socketdir={sockets}",
             f"--old-options={old_options} {_options(room_for_locks(layout, source, jobs))}",
-            f"--new-options={apart}",
+            f"--new-options={_options(private_settings.APART)}",
             "--link",
             *(["--check"] if check else []),
         ]
         with contextlib.nullcontext() if check else _reporting_progress(layout):
             done = run(layout, command, directory)
     return error_message(done, directory) if done.returncode else ""
+
+
+@contextlib.contextmanager
+def _server(layout: InstanceLayout, data: Path, major: str, options: str, directory: Path) -> Iterator[str]:
+    """Run stopped data exactly as ``pg_upgrade`` does, and yield the superuser's login. Raises InstanceError.
+
+    It needs the data's own configuration: other limits would be recorded in the WAL, and reach the replicas.
+    """
+    log = directory / f"postgresql-{major}.log"
+
+    def control_server(*arguments: str) -> None:
+        if run(layout, [layout.program(major, "pg_ctl"), "--wait", f"--pgdata={data}", *arguments]).returncode:
+            raise InstanceError(" ".join([f"PostgreSQL {major} does not {arguments[-1]}:", *_excerpt(log)]))
+
+    with tempfile.TemporaryDirectory(prefix="pgu-") as sockets:
+        options += f" -b -p {PORT} -c listen_addresses= -c unix_socket_directories={sockets}"
+        options += " -c max_slot_wal_keep_size=-1" if int(major) >= 13 else ""
+        control_server(f"--log={log}", f"--options={options}", "start")
+        try:
+            user, password = layout.superuser.name, layout.superuser.password
+            yield make_conninfo(
+                host=sockets, port=PORT, dbname="template1", user=user, password=password, options=LOGIN
+            )
+        finally:
+            control_server("--mode=fast", "stop")
 
 
 def _keeping_wal(source: str) -> str:

@@ -20,6 +20,12 @@ from pgherd_instance.system.errors import InstanceError
 
 TEMPLATE = "SELECT pg_catalog.row_to_json(d) FROM pg_catalog.pg_database AS d WHERE datname = 'template0'"
 PLUGINS = "SELECT ARRAY(SELECT plugin::pg_catalog.text FROM pg_catalog.pg_replication_slots WHERE plugin IS NOT NULL)"
+ORIGINS = """
+SELECT coalesce(pg_catalog.current_setting('max_active_replication_origins', true),
+                pg_catalog.current_setting('max_replication_slots'))
+FROM pg_catalog.pg_replication_origin LIMIT 1
+"""
+"""The limit of replication origins, if any exist. It has had its own parameter since version 18."""
 PROVIDERS = {"c": "libc", "i": "icu", "b": "builtin"}
 LIMITS = (
     "max_connections", "max_locks_per_transaction", "max_prepared_transactions", "max_replication_slots",
@@ -79,6 +85,8 @@ def initdb_options(server: Session, target: int) -> list[str]:
 def settings(server: Session, layout: InstanceLayout, target: str) -> str:
     """Return lines for postgresql.conf; Patroni adds its own when it starts the server."""
     lines = [f"{name} = '{value(server, f'SHOW {name}')}'" for name in LIMITS]
+    if int(target) >= 18 and (origins := value(server, ORIGINS)):
+        lines.append(f"max_active_replication_origins = {origins}")
     # pg_upgrade refuses a slot whose plugin the new server does not allow.
     plugins = output_plugins.allowing(layout.bin_dir(target), value(server, PLUGINS))
     lines += [f"{name} = '{setting}'" for name, setting in plugins.items()]
