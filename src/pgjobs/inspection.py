@@ -8,8 +8,6 @@ from __future__ import annotations
 from typing import NamedTuple
 
 TAG = "inspection"
-LOST_SLOTS = "lost_slots"
-"""Key of Patroni's dynamic configuration: name of a logical slot → the time at which the primary first lacked it."""
 READ_ONLY = "default_transaction_read_only"
 MAXIMUM_AGE = 60
 """Seconds after which a member replaces its report with :data:`NO_REPORT`."""

@@ -14,6 +14,7 @@ from functools import partial
 
 from pgherd.act import (
     certificates,
+    client_slots,
     etcd,
     initialization,
     jobs,
@@ -222,6 +223,9 @@ async def interrupt(clients: Clients, target: Target, step: Interruption) -> Non
                 await members.restart(patroni, step)
             await members.record_futile_restart(kube, patroni, step)
         case Switchover():
+            if target.observed is not None:
+                await client_slots.copy_before(patroni, target.observed, step)
+                clients.check_leadership()
             await _shorten_pause(clients, target)
             await members.switchover_in_pause(patroni, step, _clients_wait(clients, target))
         case Failover():

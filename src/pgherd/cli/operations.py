@@ -65,7 +65,8 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
             for sentence in await long_transactions(session, members):
                 output.note(sentence, style="yellow")
         slots = conditions_of(resource).get(ConditionType.REPLICATION_SLOTS, {})
-        if kind.ends_sessions and slots.get("status") == "False":
+        is_at_risk = slots.get("status") == "False" or request.action == "Failover"
+        if kind.ends_sessions and is_at_risk and slots.get("message"):
             output.note(slots["message"], style="yellow")
         arguments = {"to": to, "member": member, "role": request.role, **request.preconditions}
         consequence = request.consequence or kind.consequence

@@ -129,7 +129,7 @@ class Reason(StrEnum):
     SLOT_LOST = "SlotLost"
     SLOT_MISSING = "SlotMissing"
     SLOT_UNUSED = "SlotUnused"
-    SLOT_UNDECLARED = "SlotUndeclared"
+    SLOT_NOT_COPIED = "SlotNotCopied"
     OTHER_ZONE = "OtherZone"
     SAME_ZONE = "SameZone"
     ASYNCHRONOUS = "Asynchronous"

@@ -325,9 +325,11 @@ CONDITIONS: Mapping[str, Description] = {
     ConditionType.REPLICATION_SLOTS: Description(
         Topic.REPLICATION,
         "debezium.md",
-        Evidence(Witness.LEADER, "The primary's `pg_replication_slots`"),
+        Evidence(Witness.LEADER, "`pg_replication_slots` of the primary and of each streaming replica"),
         {
-            Reason.SLOTS_EXIST: Meaning(ROUTINE, "every slot of spec.patroni.slots and spec.streams exists"),
+            Reason.SLOTS_EXIST: Meaning(
+                ROUTINE, "every slot of spec.patroni.slots and spec.streams exists, and the replicas have their copies"
+            ),
             Reason.SLOT_UNUSED: Meaning(
                 NOTE, "no slot is missing, but a client's physical slot keeps WAL that nothing reads"
             ),
@@ -340,8 +342,9 @@ CONDITIONS: Mapping[str, Description] = {
             Reason.SLOT_LOST: Meaning(
                 ACTION, "a logical slot was lost with its unread changes; this stays until you confirm it"
             ),
-            Reason.SLOT_UNDECLARED: Meaning(
-                PASSING, "a client's logical slot is not in spec.patroni.slots, so a switchover loses it"
+            Reason.SLOT_NOT_COPIED: Meaning(PASSING, "a replica has no current copy of a slot that it should have"),
+            Reason.NOT_CHECKED: Meaning(
+                NOTE, "the primary has the slots, but a replica's image does not report its copies"
             ),
             Reason.UNKNOWN: Meaning(PASSING, "the operator cannot read the primary's slots", _NO_EVIDENCE),
         },

@@ -29,9 +29,11 @@ class Slot:
     plugin: str = ""
     invalidated: bool = False
     synchronized: bool = False
-    """True if PostgreSQL itself copies the slot to the replicas (``sync_replication_slots``)."""
+    """True if PostgreSQL itself is set to copy the slot to the replicas (``sync_replication_slots``)."""
     has_unread_wal: bool = False
     """True if it keeps at least 64 MB of WAL, and no consumer is connected."""
+    failover: bool = False
+    """True if it has PostgreSQL's property of this name. Patroni then does not copy it, even if it is declared."""
 
 
 @dataclass(frozen=True)

@@ -138,6 +138,10 @@ class PatroniClient:
         """Wait until another replica is synchronous instead; 503 without a running primary. Only pgherd's image can."""
         return await self._text("POST", "/step_aside", timeout=SWITCHOVER_TIMEOUT)
 
+    async def copy_slots(self) -> str:
+        """Make a replica copy the slots of clients, and return its state; 503 after a failure. Needs pgherd's image."""
+        return await self._text("POST", "/copy_slots")
+
     async def delete_keys(self) -> str:
         """Make the member remove the cluster's keys from etcd if it is the last to stop. Only pgherd's image can."""
         return await self._text("POST", "/forget")

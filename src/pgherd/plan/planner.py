@@ -73,7 +73,7 @@ from pgherd.plan.operations.transfer import plan_transfers
 from pgherd.plan.operations.version import plan_version
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.replica_reads import plan_replica_reads
-from pgherd.plan.slots import naming_lost_slots
+from pgherd.plan.slots import naming_client_slots
 from pgherd.plan.steps import Step, Wait
 from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
@@ -267,7 +267,7 @@ def _section(concern: Concern, this: Pass, needs: tuple[str, ...]) -> Section:
         return Section(concern.name, fault=fault, needs=needs)
     return Section(
         concern.name,
-        steps=tuple(naming_lost_slots(this.observed, item) for item in items if isinstance(item, Step)),
+        steps=tuple(naming_client_slots(this.observed, item) for item in items if isinstance(item, Step)),
         blocked=tuple(item for item in items if isinstance(item, Blocked)),
         independent=concern.independent,
         needs=needs,

@@ -1,7 +1,8 @@
-"""Compares the primary's replication slots with the manifest, for the status and for the steps that lose slots.
+"""Compares the replication slots with the manifest, for the status and for the steps that concern slots of clients.
 
-Patroni keeps only the slots of its configuration. It copies no other slot to a replica, and drops one that is inactive
-when PostgreSQL starts or the members change. The consumer of a logical slot then misses changes.
+Patroni copies a declared slot to the replicas, and PostgreSQL can copy one with ``failover``. Only a replica's own
+report proves that it has such a copy. Any other logical slot is copied only before a switchover. Spilo and earlier
+images drop it at a switchover or a restart.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import Any
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.streams.slots import DesiredSlot, desired_slots, is_of_member
+from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.replication import Replication
@@ -20,29 +22,34 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.steps import RecreatePod, RestartMember, Step, Switchover
-from pgjobs.inspection import LOST_SLOTS
+from pgjobs.slots import CLIENT_SLOTS, CURRENT, LOST, LOST_SLOTS, PRESENT, TAG
 
 SHOWN = 10
 """Maximum number of slots in one message."""
+_SYNCHRONIZE = "turn on sync_replication_slots and hot_standby_feedback in spec.postgresql.parameters"
 
 
-def undeclared_slots(observed: Observed) -> tuple[str, ...]:
-    """Return the logical slots that clients have created, and that nothing carries to the next primary."""
-    found, manifest = observed.replication, observed.manifest
-    if not isinstance(found, Replication) or not isinstance(manifest, Postgresql):
-        return ()
-    kept = {*(slot.name for slot in desired_slots(manifest)), *(_dynamic(observed).get("slots") or {})}
-    return tuple(
-        sorted(name for name, slot in found.slots.items() if slot.plugin and not slot.synchronized and name not in kept)
-    )
+def slots_to_copy(observed: Observed) -> Sequence[str]:
+    """Return the logical slots that Patroni does not copy. If the primary was not read, its own record counts."""
+    found = observed.replication
+    if not isinstance(found, Replication):
+        return sorted(name for name, state in _record(observed, CLIENT_SLOTS).items() if state == PRESENT)
+    declared = _declared(observed)
+    slots = ((name, slot) for name, slot in found.slots.items() if slot.plugin and not slot.invalidated)
+    return sorted(name for name, slot in slots if slot.failover or name not in declared)
 
 
-def naming_lost_slots(observed: Observed, step: Step) -> Step:
-    """Return the step with a warning in its description, if it loses slots of clients."""
+def naming_client_slots(observed: Observed, step: Step) -> Step:
+    """Return the step with a note in its description, if it copies or loses slots of clients."""
     if isinstance(step, ForOperation):
-        return replace(step, step=naming_lost_slots(observed, step.step))
-    loses = isinstance(step, Switchover) or (isinstance(step, RestartMember | RecreatePod) and step.primary)
-    if not loses or not (names := undeclared_slots(observed)):
+        return replace(step, step=naming_client_slots(observed, step.step))
+    restarts = isinstance(step, RestartMember | RecreatePod) and step.primary
+    if not (isinstance(step, Switchover) or restarts) or not (names := _only_on_primary(observed)):
+        return step
+    keepers = {one.name for one in observed.instances if _copies(one) is not None}
+    if isinstance(step, Switchover) and keepers:
+        return replace(step, side_effect=f", after {step.candidate} has restarted to copy {_named(names)}")
+    if observed.leader is not None and observed.leader.name in keepers:
         return step
     return replace(step, side_effect=f", which loses {_named(names)} (not in spec.patroni.slots)")
 
@@ -50,33 +57,88 @@ def naming_lost_slots(observed: Observed, step: Step) -> Step:
 def slot_conditions(observed: Observed) -> Sequence[DerivedCondition]:
     """Return the condition ``ReplicationSlots``; none if the manifest asks for no slot and no client has one."""
     kind, found, manifest = ConditionType.REPLICATION_SLOTS, observed.replication, observed.manifest
-    if found is NOT_ASKED or not isinstance(manifest, Postgresql):
+    if not isinstance(manifest, Postgresql) or (found is NOT_ASKED and not _record(observed, CLIENT_SLOTS)):
         return ()
     # A member has no slot for itself.
     desired = [slot for slot in desired_slots(manifest) if slot.fault or not is_of_member(manifest, slot.name)]
-    if isinstance(found, Unknown):
-        return (DerivedCondition(kind, None, Reason.UNKNOWN, f"slots are not read: {found.reason}"),) if desired else ()
-    absent = {slot: _obstacle(observed, found, slot) for slot in desired if not _exists(found, slot)}
-    problems = [obstacle for obstacle in absent.values() if obstacle]
     losses = _losses(observed, desired)
-    reason = Reason.SLOT_MISSING if problems else Reason.SLOT_LOST if losses else Reason.SLOT_UNDECLARED
-    problems = _first([*problems, *losses])
-    if names := undeclared_slots(observed):
-        problems.append(
-            f"a switchover, a failover or a restart loses {_named(names)}, and consumers then miss changes. "
-            "To fix: add each to spec.patroni.slots, with type: logical, its database and its plugin"
-        )
+    if isinstance(found, Unknown):
+        if losses:
+            return (DerivedCondition(kind, False, Reason.SLOT_LOST, "; ".join(_first(losses))),)
+        is_due = desired and found is not NOT_ASKED
+        return (DerivedCondition(kind, None, Reason.UNKNOWN, f"slots are not read: {found.reason}"),) if is_due else ()
+    absent = {slot: _obstacle(observed, found, slot) for slot in desired if not _exists(found, slot)}
+    obstacles = [obstacle for obstacle in absent.values() if obstacle]
+    uncopied, unchecked = _uncopied(observed, found, manifest.name)
     unused = _unused_physical_slots(found, manifest)
-    if problems:
-        return (DerivedCondition(kind, False, reason, "; ".join([*problems, *unused])),)
+    notes = [*_at_risk(observed), *unused]
+    if problems := _first([*obstacles, *losses, *uncopied]):
+        reason = Reason.SLOT_MISSING if obstacles else Reason.SLOT_LOST if losses else Reason.SLOT_NOT_COPIED
+        return (DerivedCondition(kind, False, reason, "; ".join([*problems, *notes])),)
     if absent:
         paths = ", ".join(_first([slot.path for slot in absent]))
         message = (
             f"Patroni has not created the slots of {paths} yet. If this persists, see pgherd logs {observed.key.name}"
         )
         return (DerivedCondition(kind, None, Reason.SLOT_PENDING, message),)
-    good = DerivedCondition(kind, True, Reason.SLOT_UNUSED if unused else Reason.SLOTS_EXIST, "; ".join(unused))
-    return (good,) if desired or unused else ()
+    if unchecked:
+        message = f"the copies of the slots are not reported by {', '.join(_first(unchecked))}"
+        return (DerivedCondition(kind, None, Reason.NOT_CHECKED, "; ".join([message, *notes])),)
+    good = DerivedCondition(kind, True, Reason.SLOT_UNUSED if unused else Reason.SLOTS_EXIST, "; ".join(notes))
+    return (good,) if desired or unused or slots_to_copy(observed) else ()
+
+
+def _declared(observed: Observed) -> set[str]:
+    manifest = observed.manifest
+    desired = desired_slots(manifest) if isinstance(manifest, Postgresql) else ()
+    return {*(slot.name for slot in desired), *_record(observed, "slots")}
+
+
+def _copies(instance: Instance) -> Sequence[str] | None:
+    """Return the slots of which the member reports a current copy; None if its image does not report them."""
+    tag = instance.member.tags.get(TAG) if instance.member is not None else None
+    return tuple(tag.get(CURRENT) or ()) if isinstance(tag, Mapping) else None
+
+
+def _successors(observed: Observed) -> list[Instance]:
+    """Return the replicas that could take over now. Other conditions report the rest."""
+    replicas = (one for one in observed.instances if not one.is_leader and one.streams)
+    return [one for one in replicas if one.member is not None and one.member.may_lead]
+
+
+def _only_on_primary(observed: Observed) -> list[str]:
+    """Return the slots of clients that nothing is set to copy continuously."""
+    found = observed.replication
+    slots = found.slots if isinstance(found, Replication) else {}
+    return [name for name in slots_to_copy(observed) if name not in slots or not slots[name].synchronized]
+
+
+def _at_risk(observed: Observed) -> list[str]:
+    if not (names := _only_on_primary(observed)):
+        return []
+    is_kept = observed.leader is not None and _copies(observed.leader) is not None
+    events = "a failover" if is_kept else "with this image, a failover, a switchover or a restart"
+    found = observed.replication
+    has_failover = isinstance(found, Replication) and all(found.slots[name].failover for name in names)
+    fix = _SYNCHRONIZE if has_failover else "add each to spec.patroni.slots, with its database and its plugin"
+    return [f"{events} loses {_named(names)}. To prevent that, {fix}"]
+
+
+def _uncopied(observed: Observed, found: Replication, cluster: str) -> tuple[list[str], list[str]]:
+    """Describe the copies that replicas should have and lack. Also return the replicas that do not report theirs."""
+    declared = _declared(observed)
+    usable = ((name, slot) for name, slot in sorted(found.slots.items()) if slot.plugin and not slot.invalidated)
+    expected = {name: slot for name, slot in usable if slot.synchronized or name in declared}
+    reports = {one.name: _copies(one) for one in _successors(observed)} if expected else {}
+    sentences = []
+    for name, slot in expected.items():
+        if lacking := [member for member, copies in reports.items() if copies is not None and name not in copies]:
+            cure = f"To fix: {_SYNCHRONIZE}, and let its consumer read" if slot.failover else "Patroni copies it"
+            sentences.append(
+                f"{_named([name])} has no current copy on {', '.join(lacking)}, so a failover would lose it. "
+                f"{cure}. If this persists, see pgherd logs {cluster}"
+            )
+    return sentences, [member for member, copies in reports.items() if copies is None]
 
 
 def _unused_physical_slots(found: Replication, manifest: Postgresql) -> list[str]:
@@ -91,14 +153,23 @@ def _unused_physical_slots(found: Replication, manifest: Postgresql) -> list[str
 
 
 def _losses(observed: Observed, desired: Sequence[DesiredSlot]) -> list[str]:
-    """Describe the losses that a primary has recorded."""
-    recorded = _dynamic(observed).get(LOST_SLOTS)
-    return [
-        f"{slot.path}: the slot was lost at {recorded[slot.name]}, and a new one lacks the changes that were unread. "
+    """Describe the losses that a primary has recorded, and the invalidated slots of clients."""
+    recorded, found = _record(observed, LOST_SLOTS), observed.replication
+    of_clients = {name: f"slot {name}" for name, state in _record(observed, CLIENT_SLOTS).items() if state == LOST}
+    subjects = of_clients | {slot.name: slot.path for slot in desired}
+    sentences = [
+        f"{subject}: the slot was lost at {recorded[name]}, and a new one lacks the changes that were unread. "
         "To fix: resynchronize its consumer. Then confirm in a database pod with "
-        f"patronictl edit-config --force --set {LOST_SLOTS}.{slot.name}=null"
-        for slot in desired
-        if isinstance(recorded, Mapping) and slot.name in recorded
+        f"patronictl edit-config --force --set {LOST_SLOTS}.{name}=null"
+        for name, subject in subjects.items()
+        if name in recorded
+    ]
+    slots, declared = found.slots if isinstance(found, Replication) else {}, _declared(observed)
+    return sentences + [
+        f"slot {name}: the slot has lost WAL that its consumer needs. To fix: in database {slot.database}, run "
+        f"SELECT pg_drop_replication_slot('{name}'), and resynchronize its consumer"
+        for name, slot in sorted(slots.items())
+        if slot.plugin and slot.invalidated and name not in declared
     ]
 
 
@@ -132,6 +203,11 @@ def _obstacle(observed: Observed, found: Replication, desired: DesiredSlot) -> s
 def _dynamic(observed: Observed) -> Mapping[str, Any]:
     patroni = observed.patroni
     return patroni.dynamic if isinstance(patroni, PatroniCluster) and not isinstance(patroni.dynamic, Unknown) else {}
+
+
+def _record(observed: Observed, key: str) -> Mapping[str, Any]:
+    section = _dynamic(observed).get(key)
+    return section if isinstance(section, Mapping) else {}
 
 
 def _named(names: Sequence[str]) -> str:

@@ -9,16 +9,18 @@ from pgherd.facts.catalogs import setting_values
 from pgherd.facts.replication import DisabledSubscription, Replication, Slot
 from pgherd.postgres.connection import Connection, fetch, fetch_together
 from pgjobs.remote_access import DISABLED, DisabledAccess, read_record
+from pgjobs.slots import SHORT_LIVED
 
 SCHEDULERS = ("pg_cron", "timescaledb", "pg_partman_bgw")
-# Columns that older versions lack are read from the row's JSON. A subscriber's table copies have slots with "_sync_".
-_SLOTS = """
+# Columns that older versions lack are read from the row's JSON.
+_SLOTS = f"""
 SELECT slot_name, coalesce(database, ''), coalesce(plugin, ''), coalesce(to_json(s) ->> 'wal_status' = 'lost', false),
        coalesce((to_json(s) ->> 'failover')::bool AND current_setting('sync_replication_slots', true) = 'on', false),
-       coalesce(NOT active AND pg_current_wal_lsn() - restart_lsn >= pg_size_bytes('64MB'), false)
+       coalesce(NOT active AND pg_current_wal_lsn() - restart_lsn >= pg_size_bytes('64MB'), false),
+       coalesce((to_json(s) ->> 'failover')::bool, false)
   FROM pg_replication_slots s
- WHERE NOT temporary AND slot_name !~ '^pgherd_(upgrade|transfer)_|_[0-9]+_sync_[0-9]+'
-"""
+ WHERE NOT temporary AND slot_name !~ '{SHORT_LIVED}'
+"""  # noqa: S608
 _DISABLED = """
 SELECT d.datname, s.subname, s.subslotname IS NOT NULL
   FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid WHERE NOT s.subenabled ORDER BY 1, 2

@@ -12,6 +12,7 @@ from pgherd_instance.config import output_plugins
 from pgherd_instance.patroni.features import (
     archive,
     archived_tail,
+    client_slots,
     data_writer,
     dead_server,
     diverged_commits,
@@ -56,6 +57,7 @@ TAGS = (
     replay_stop.REPLAY_STOP.tags,
     data_writer.DATA_WRITER.tags,
     right_to_lead.CANDIDACY.tags,
+    client_slots.SLOTS.tags,
 )
 """Each takes Patroni's ``Ha`` and returns tags of this member. Empty tags are not published."""
 PARAMETERS = (
@@ -71,6 +73,7 @@ AFTER_CYCLE = (
     full_volume.GUARD.apply,
     wal_summaries.SUMMARIES.observe,
     idle_slots.IDLE_SLOTS.advance,
+    client_slots.SLOTS.watch,
     lost_slots.LOSSES.record,
     replay_stop.REPLAY_STOP.apply,
     inspection.SHARED_CONFIGURATION.write,
@@ -152,6 +155,10 @@ WRAPPERS: Wrappers = {
         local_replicas.confine,
         scheduled_jobs.add_options,
         failed_start.read_errors,
+    ),
+    "patroni.postgresql.slots.SlotsHandler.ignore_replication_slot": (
+        client_slots.SLOTS.keep,
+        upgrades.keep_upgrade_slots,
     ),
 }
 

@@ -1,4 +1,4 @@
-"""Steps that lose a client's logical slot name it, and the status names the scheduled jobs that are off."""
+"""Steps name the slots that they copy or lose. The status has the replicas' copies, and the jobs that are off."""
 
 from __future__ import annotations
 
@@ -9,11 +9,14 @@ from typing import Any
 import pytest
 
 from pgherd.controllers.events import event_of
+from pgherd.desired.declared import declared_objects
+from pgherd.desired.patroni.needed_parameters import InUse, still_needed
 from pgherd.facts.observed import Observed
 from pgherd.facts.replication import COPY_SWITCHES, Replication, Slot
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.forecast import forecast
 from pgherd.history.recording import recorded
+from pgherd.plan.slots import slot_conditions
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.steps import Step
 from pgjobs.keys import CLONE_UNTIL
@@ -59,6 +62,71 @@ def test_slots_that_survive_are_not_named() -> None:
     steps = disturbing(members, spec={"patroni": {"slots": declared}})
     steps += disturbing(members, replace(LOGICAL, synchronized=True))
     assert [step.describe() for step in steps] == ["switch over from acid-demo-0 to acid-demo-1"] * 2
+
+
+def holding(member: One, *slots: str) -> One:
+    return member.but(tags={"slots": {"current": list(slots)}})
+
+
+def test_our_image_copies_a_slot_for_a_switchover_and_keeps_it_in_a_restart() -> None:
+    (switchover,) = disturbing([holding(LEADER), holding(REPLICA)], extra=[operation("Switchover")])
+    assert switchover.describe().endswith("acid-demo-1 has restarted to copy the logical replication slot debezium")
+    (restart,) = disturbing([holding(LEADER).but(pending=PENDING), holding(REPLICA)])
+    assert restart.describe() == "restart PostgreSQL in acid-demo-0"
+
+
+def condition(replica: One, slots: dict[str, Slot], **around: Any) -> tuple[bool | None, str, str]:
+    (found,) = slot_conditions(replace(observed([holding(LEADER), replica], **around), replication=Replication(slots)))
+    return found.status, found.reason, found.message
+
+
+@pytest.mark.parametrize(
+    ("slot", "spec"),
+    [
+        (LOGICAL, {"patroni": {"slots": {"feed": {"database": "shop", "plugin": "pgoutput"}}}}),
+        (replace(LOGICAL, synchronized=True, failover=True), {}),
+    ],
+    ids=["declared", "failover"],
+)
+def test_only_the_replica_proves_its_copy(slot: Slot, spec: dict[str, Any]) -> None:
+    assert condition(holding(REPLICA, "feed"), {"feed": slot}, spec=spec) == (True, "SlotsExist", "")
+    assert condition(REPLICA, {"feed": slot}, spec=spec)[:2] == (None, "NotChecked")
+    status, reason, message = condition(holding(REPLICA), {"feed": slot}, spec=spec)
+    assert (status, reason) == (False, "SlotNotCopied")
+    assert message.startswith("the logical replication slot feed has no current copy on acid-demo-1")
+
+
+def test_the_lost_slot_of_a_client_is_reported() -> None:
+    dynamic = {"client_slots": {"own": "lost"}, "lost_slots": {"own": "noon"}}
+    status, reason, message = condition(holding(REPLICA), {}, dynamic=dynamic)
+    assert (status, reason) == (False, "SlotLost")
+    assert message.startswith("slot own: the slot was lost at noon")
+    assert message.endswith("--set lost_slots.own=null")
+    assert condition(holding(REPLICA), {"own": replace(LOGICAL, invalidated=True)})[:2] == (False, "SlotLost")
+
+
+def test_a_fix_that_removes_a_declared_object_is_an_edit() -> None:
+    spec = {
+        "databases": {"shop": "shop"},
+        "users": {"shop": []},
+        "databaseOptions": {"shop": {"extensions": ["hstore"]}},
+        "preparedDatabases": {"prod": {"extensions": {"citext": "public"}}},
+        "patroni": {"slots": {"feed": {"database": "shop", "plugin": "pgoutput"}}},
+        "streams": [{"applicationId": "app", "database": "shop", "tables": {"outbox": {"eventType": "a"}}}],
+    }
+    tenant = {"namespace": "team", "name": "blog", "database": "blog", "state": "Served"}
+    cluster = make_cluster([LEADER], spec=spec, status={"tenants": [tenant]})
+    declared = declared_objects(cluster.context, cluster.observed.resource)
+    assert declared.slots == {"feed": "remove feed from spec.patroni.slots", "fes_shop_app": "remove spec.streams[0]"}
+    uses = [("shop", "hstore"), ("prod", "citext"), ("blog", "citext"), ("shop", "citext")]
+    assert [declared.removal_of_extension(*use, "drop it") for use in uses] == [
+        "remove hstore from spec.databaseOptions.shop.extensions, and then drop it",
+        "remove citext from spec.preparedDatabases.prod.extensions, and then drop it",
+        "remove citext from spec.extensions of PostgresDatabase team/blog if it is listed there, and then drop it",
+        "drop it",
+    ]
+    ((_, fault),) = still_needed({"wal_level": "replica"}, InUse(["feed"], ["feed"], 0), declared)
+    assert str(fault).endswith("to change it, remove feed from spec.patroni.slots")
 
 
 def with_pg_cron(*, runs: bool, **around: Any) -> Observed:

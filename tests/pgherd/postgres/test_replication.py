@@ -23,6 +23,7 @@ from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, 
 pytestmark = [pytest.mark.system, pytest.mark.xdist_group("replication")]
 
 FEED = {"type": "logical", "database": "postgres", "plugin": "pgoutput"}
+HOLDS = {"slots": {"current": ["feed"]}}
 LOGICAL = {"postgresql": {"parameters": {"wal_level": "logical"}}}
 CREATE = "SELECT pg_create_logical_replication_slot(%s, 'pgoutput', %s)"
 
@@ -43,7 +44,7 @@ async def client(logical: Server) -> AsyncIterator[Connection]:
 
 
 async def read(server: Server, **around: Any) -> Observed:
-    cluster = make_cluster([LEADER, REPLICA], **around)
+    cluster = make_cluster([LEADER.but(tags=HOLDS), REPLICA.but(tags=HOLDS)], **around)
     found = await observe_replication(cluster.observed, cluster.context, server.address())
     return replace(cluster.observed, replication=found)
 
@@ -110,8 +111,8 @@ async def test_the_slot_of_a_client_is_named(logical: Server, client: Connection
     for name, temporary in (("debezium", False), ("brief", True), ("pgherd_upgrade_5", False)):
         await client.execute(CREATE, (name, temporary))
     (found,) = slot_conditions(await read(logical, dynamic=LOGICAL))
-    assert (found.status, found.reason) == (False, "SlotUndeclared")
-    assert "loses the logical replication slot debezium, and" in found.message
+    assert (found.status, found.reason) == (True, "SlotsExist")
+    assert found.message.startswith("a failover loses the logical replication slot debezium. To")
     assert "spec.patroni.slots" in found.message
 
 

@@ -46,6 +46,7 @@ def test_a_shared_method_names_all_its_patches(found: dict[str, dict[str, list[s
         "features/right_to_lead.py",
         "fixes/wal_summaries.py",
         "features/idle_slots.py",
+        "features/client_slots.py",
         "features/lost_slots.py",
         "features/replay_stop.py",
         "features/inspection.py",

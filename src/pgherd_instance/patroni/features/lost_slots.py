@@ -1,9 +1,10 @@
-"""Records that the primary lacks a declared logical slot which has existed before.
+"""Records that the primary lacks a logical slot which has existed before.
 
-The slot was dropped, was invalidated, or had not reached this member before its promotion. Patroni creates it again in
-the same cycle, at the current position. Its consumer then misses the unread changes without an error.
+A declared slot was dropped, was invalidated, or had not reached this member before its promotion. Patroni creates it
+again in the same cycle, at the current position. Its consumer then misses the unread changes without an error. A
+client's slot is lost if a new primary lacks it, and many consumers then create it again in the same way.
 
-The record is in the dynamic configuration, so it outlasts pods and failovers. The user removes it.
+The records are in the dynamic configuration, so they outlast pods and failovers. The user removes that of a loss.
 """
 
 from __future__ import annotations
@@ -15,8 +16,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from patroni.postgresql.misc import PostgresqlRole
+
+from pgherd_instance.patroni.features.client_slots import SLOTS
+from pgherd_instance.patroni.features.slot_handover import HANDOVER
 from pgherd_instance.system.patching import Original, wrap
-from pgjobs.inspection import LOST_SLOTS
+from pgjobs.slots import CLIENT_SLOTS, LOST, LOST_SLOTS, PRESENT
 
 logger = logging.getLogger(__name__)
 
@@ -27,6 +32,8 @@ class Losses:
         """The slots that the primary lacked since the last record."""
         # The leader withdraws a slot's position as soon as it is missing, which can be cycles before it creates one.
         self._existed: set[str] = set()
+        self._missing_of_clients: set[str] | None = None
+        """What this member lacked when it began to lead; None until then. A slot that goes later was dropped."""
 
     def record(self, ha: Any) -> None:
         """Runs after each cycle of Patroni, and raises nothing."""
@@ -41,15 +48,27 @@ class Losses:
         self._existed |= {name for name, position in ha.cluster.slots.items() if position}
         self._existed &= declared
         self.missing &= self._existed
-        recorded = config.data.get(LOST_SLOTS) or {}
-        losses = dict.fromkeys(self.missing, time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()))
-        losses |= {name: at for name, at in recorded.items() if name in declared}
-        if losses == recorded:
-            self.missing.clear()
-        elif self.missing or ha.is_leader():
-            text = json.dumps({**config.data, LOST_SLOTS: losses}, separators=(",", ":"))
-            if ha.dcs.set_config_value(text, config.version):
-                self.missing.clear()
+        recorded, known = config.data.get(LOST_SLOTS) or {}, config.data.get(CLIENT_SLOTS) or {}
+        if ha.state_handler.role != PostgresqlRole.PRIMARY:
+            self._missing_of_clients = None
+        elif self._missing_of_clients is None and SLOTS.of_primary is not None:
+            absent = (name for name, state in known.items() if state == PRESENT and name not in SLOTS.of_primary)
+            self._missing_of_clients = {name for name in absent if not HANDOVER.saw_dropped(name)}
+        missing = self._missing_of_clients or set()
+        clients = known
+        if SLOTS.of_primary is not None:
+            clients = dict.fromkeys(sorted(SLOTS.of_primary.keys() - declared), PRESENT)
+            clients |= {name: LOST for name in known if name in missing or (name in recorded and known[name] == LOST)}
+        losses = dict.fromkeys(self.missing | missing, time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()))
+        losses |= {name: at for name, at in recorded.items() if name in declared or clients.get(name) == LOST}
+        if (losses, clients) != (recorded, known):
+            others = {key: value for key, value in config.data.items() if key != CLIENT_SLOTS}
+            content = {**others, LOST_SLOTS: losses, **({CLIENT_SLOTS: clients} if clients else {})}
+            text = json.dumps(content, separators=(",", ":"))
+            if not (self.missing or ha.is_leader()) or not ha.dcs.set_config_value(text, config.version):
+                return
+        self.missing.clear()
+        missing.clear()
 
 
 LOSSES = Losses()

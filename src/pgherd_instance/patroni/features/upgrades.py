@@ -23,7 +23,7 @@ from patroni.postgresql.misc import PostgresqlState
 from pgherd_instance.generations import fallback
 from pgherd_instance.patroni.features import failed_start
 from pgherd_instance.system import lock
-from pgherd_instance.system.patching import Original, wrap
+from pgherd_instance.system.patching import Original
 from pgherd_instance.system.reexec import OTHER_DATA
 from pgherd_instance.system.volume import VolumeLayout, major_of
 from pgjobs.transfer import PREFIX
@@ -32,10 +32,6 @@ logger = logging.getLogger(__name__)
 
 GIVEN_UP_AFTER = 10.0
 """Seconds for which the first start after an upgrade may fail."""
-
-
-def install() -> None:
-    wrap("patroni.postgresql.slots.SlotsHandler.ignore_replication_slot", _keep_upgrade_slots)
 
 
 def has_other_data(ha: Any) -> bool:
@@ -123,7 +119,7 @@ class FirstStart:
 FIRST_START = FirstStart()
 
 
-def _keep_upgrade_slots(ignores: Original, slots: Any, cluster: Any, name: str) -> bool:
+def keep_upgrade_slots(ignores: Original, slots: Any, cluster: Any, name: str) -> bool:
     directory = VolumeLayout(Path(slots._postgresql.data_dir)).directory
     # The subscriber of an export also has a slot for each table that it is copying.
     is_transfer = any(slot.startswith(PREFIX) for slot in slots._replication_slots)

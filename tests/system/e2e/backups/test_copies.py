@@ -63,12 +63,16 @@ def test_a_restored_cluster_has_no_slot_and_says_what_is_off(place: Platform, so
     place.api.call("DELETE", copy.path)
 
 
-def test_a_switchover_names_the_slot_of_a_client(place: Platform, source: Cluster) -> None:
-    source.ask("SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')::text")
-    loses = "loses the logical replication slot debezium (not in spec.patroni.slots)"
-    assert loses in done(place, "switchover", source.name, "--dry-run")
+def test_a_switchover_copies_the_slot_of_a_client(place: Platform, source: Cluster) -> None:
+    source.ask("SELECT pg_create_logical_replication_slot('debezium', 'test_decoding')::text")
+    source.ask("SELECT pg_logical_emit_message(true, 'test', 'unread')")
+    copies = "has restarted to copy the logical replication slot debezium"
+    assert copies in done(place, "switchover", source.name, "--dry-run")
     done(place, "switchover", source.name, "--yes")
-    assert eventually(lambda: source.ask(SLOTS), "the new primary answers") == ["feed"]
-    assert any(loses in step.what for entry in source.history() for step in entry.steps)
+    assert eventually(lambda: source.ask(SLOTS), "the new primary answers") == ["debezium", "feed"]
+    assert "unread" in source.ask(
+        "SELECT string_agg(data, '') FROM pg_logical_slot_get_changes('debezium', NULL, NULL)"
+    )
+    assert any(copies in step.what for entry in source.history() for step in entry.steps)
     events = f"{source.core}/events"
-    eventually(lambda: any(loses in event["message"] for event in place.api.get(events)["items"]), "an event names it")
+    eventually(lambda: any(copies in event["message"] for event in place.api.get(events)["items"]), "an event names it")

@@ -1,0 +1,142 @@
+"""Keeps the logical slots of clients on the primary, drops what is left of them on a replica, and reports the copies.
+
+Patroni drops each slot that its configuration lacks. Its setting ``ignore_slots`` would also keep a slot that has left
+the configuration, and that of a previous primary. The latter retains WAL, blocks PostgreSQL's own synchronization, and
+returns at an old position after the next switchover.
+
+Invariant: a replica drops a client's slot only while another member runs as the primary.
+"""
+
+from __future__ import annotations
+
+import logging
+import re
+import time
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from patroni import global_config
+from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
+
+from pgherd_instance.patroni.features.slot_handover import HANDOVER
+from pgherd_instance.postgres import logical_slots
+from pgherd_instance.postgres.logical_slots import WAL_HOLD, LogicalSlot, Mark
+from pgherd_instance.system.patching import Original, wrap
+from pgjobs.slots import CLIENT_SLOTS, CURRENT, SHORT_LIVED, TAG
+
+logger = logging.getLogger(__name__)
+
+CATCHES_UP_WITHIN = 90.0
+"""Seconds in which a copy must reach a position of the primary's slot. PostgreSQL's own worker naps for up to 30."""
+_SETTINGS = """
+SELECT pg_catalog.current_setting('wal_level') = 'logical', pg_catalog.pg_is_in_recovery(),
+       pg_catalog.current_setting('sync_replication_slots', true) IS NOT DISTINCT FROM 'on'
+"""
+
+
+class ClientSlots:
+    def __init__(self) -> None:
+        self.of_primary: Mapping[str, LogicalSlot] | None = None
+        """The slots that the last cycle has read; None unless this member runs as the primary."""
+        self._is_logical = False
+        self._current: list[str] = []
+        self._unmarked: set[str] = set()
+        """Declared slots. Patroni may be copying one, so that it cannot be marked yet."""
+        self._goals: dict[str, tuple[int, float]] = {}
+        """Name of a slot → a position that the primary has published, and when this member first lacked it."""
+
+    def tags(self, _ha: Any) -> dict[str, Any]:
+        return {TAG: {CURRENT: self._current}} if self._is_logical else {}
+
+    def keep(self, ignores: Original, handler: Any, cluster: Any, name: str) -> bool:
+        """Make Patroni ignore the slots of clients."""
+        is_clients = handler._replication_slots[name]["type"] == "logical" and not re.search(SHORT_LIVED, name)
+        if is_clients and not self._was_declared(Path(handler._postgresql.data_dir), name):
+            return True
+        return (name == WAL_HOLD and HANDOVER.is_running) or bool(ignores(handler, cluster, name))
+
+    def add_positions(self, positions: Original, server: Any) -> dict[str, int]:
+        """Also publish the positions of the slots with ``failover``, by which the replicas judge their copies."""
+        slots = (self.of_primary or {}).values()
+        return {
+            **{slot.name: slot.confirmed for slot in slots if slot.failover and slot.confirmed},
+            **positions(server),
+        }
+
+    def watch(self, ha: Any) -> None:
+        """Runs after each cycle of Patroni, and raises nothing."""
+        published = self.tags(ha)
+        self.of_primary, self._current = None, []
+        try:
+            self._unmarked |= set(global_config.permanent_slots)
+            if ha.cluster and ha.cluster.config and ha.state_handler.state == PostgresqlState.RUNNING:
+                self._watch(ha, Path(ha.state_handler.data_dir))
+        except Exception as error:
+            logger.warning("cannot check the logical replication slots: %s", error)
+        else:
+            if self._current and self.tags(ha) != published:
+                ha.wakeup()
+
+    def _watch(self, ha: Any, data: Path) -> None:
+        server = ha.state_handler
+        ((self._is_logical, is_replica, synchronizes),) = server.query(_SETTINGS, retry=False)
+        is_read = self._is_logical or any(ha.cluster.config.data.get(key) for key in ("slots", CLIENT_SLOTS))
+        slots = logical_slots.by_name(server.query(logical_slots.QUERY, retry=False) if is_read else ())
+        declared = set(global_config.permanent_slots)
+        if is_replica:
+            self._current = self._current_copies(slots, ha.cluster.slots, declared, synchronizes=synchronizes)
+        elif ha.is_leader() and server.role == PostgresqlRole.PRIMARY:
+            self.of_primary = slots
+        if ha._async_executor.busy:
+            return
+        for name in self._unmarked & slots.keys():
+            Mark.DECLARED.put_on(data, name)
+        self._unmarked = declared
+        unmanaged = [slot for slot in slots.values() if slot.failover or slot.name not in declared]
+        if not is_replica:
+            for slot in unmanaged:
+                Mark.OF_PRIMARY.put_on(data, slot.name)
+        elif not ha.is_paused() and not HANDOVER.is_running:
+            _drop_stale(ha, data, [slot.name for slot in unmanaged if not slot.synced])
+
+    def _was_declared(self, data: Path, name: str) -> bool:
+        return name in global_config.permanent_slots or name in self._unmarked or Mark.DECLARED.is_on(data, name)
+
+    def _current_copies(
+        self, slots: Mapping[str, LogicalSlot], positions: Mapping[str, int], declared: set[str], *, synchronizes: bool
+    ) -> list[str]:
+        """Return the copies that Patroni or PostgreSQL advances, and that have kept up with the primary."""
+        now, current = time.monotonic(), []
+        self._goals = {name: goal for name, goal in self._goals.items() if name in slots}
+        for name, slot in sorted(slots.items()):
+            if name not in self._goals or slot.has_reached(self._goals[name][0]):
+                self._goals[name] = positions.get(name) or 0, now
+            is_advanced = slot.synced and synchronizes if slot.failover else name in declared
+            if is_advanced and slot.is_usable and now < self._goals[name][1] + CATCHES_UP_WITHIN:
+                current.append(name)
+        return current
+
+
+def _drop_stale(ha: Any, data: Path, names: list[str]) -> None:
+    """Drop the slots that belong to the primary. A client may also have created a slot on this replica."""
+    recorded = ha.cluster.config.data.get(CLIENT_SLOTS) or ()
+    stale = [name for name in names if name in recorded or Mark.OF_PRIMARY.is_on(data, name)]
+    if stale and (ha.is_standby_cluster() or _has_other_primary(ha)):
+        for name in stale:
+            ha.state_handler.slots_handler._drop_replication_slot(name)
+
+
+def _has_other_primary(ha: Any) -> bool:
+    """A primary that is stopping for a switchover still has the lock, but is no longer running."""
+    if ha.cluster.is_unlocked() or ha.cluster.leader.name == ha.state_handler.name:
+        return False
+    status = ha.fetch_node_status(ha.cluster.leader.member)
+    return status.in_recovery is False and status.data.get("state") == PostgresqlState.RUNNING
+
+
+SLOTS = ClientSlots()
+
+
+def install() -> None:
+    wrap("patroni.postgresql.Postgresql.slots", SLOTS.add_positions)

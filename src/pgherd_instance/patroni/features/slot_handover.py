@@ -1,0 +1,139 @@
+"""``POST /copy_slots``: a replica copies the slots of clients before the operator switches over to it.
+
+Patroni copies only declared slots, and none with ``failover``. Declaring each slot of a client would restart all
+replicas whenever one is created.
+
+The operator repeats the request until the answer is :data:`pgjobs.slots.COPIED`. A failure is answered with 503. If no
+switchover follows, the copies end (:mod:`client_slots`).
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import threading
+import time
+from collections.abc import Callable, Collection
+from functools import partial
+from http import HTTPStatus
+from pathlib import Path
+from typing import Any
+
+from patroni import global_config
+from patroni.api import check_access
+
+from pgarchive.waiting import within
+from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.patching import add
+from pgjobs.slots import COPIED
+
+logger = logging.getLogger(__name__)
+
+FOLLOWED_FOR = 180.0
+"""Seconds for which the copies follow the primary's slots after the last request."""
+INTERVAL = 0.2
+BUSY_FOR, STARTS_WITHIN, REPORTED_WITHIN = 30.0, 120.0, 30.0
+
+
+class Handover:
+    """Copies and follows the slots in a thread, which ends with its session on the primary."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._thread: threading.Thread | None = None
+        self._until = self._requested = self._current_since = 0.0
+        self._failure: tuple[float, str] | None = None
+        self._of_primary: Collection[str] | None = None
+
+    @property
+    def is_running(self) -> bool:
+        return self._thread is not None and self._thread.is_alive()
+
+    def saw_dropped(self, name: str) -> bool:
+        """True if the primary has just been seen without this slot, which its record may still list."""
+        return time.monotonic() < self._until and self._of_primary is not None and name not in self._of_primary
+
+    def request(self, ha: Any) -> tuple[HTTPStatus, str]:
+        with self._lock:
+            now, failure, self._failure = time.monotonic(), self._failure, None
+            if failure is not None and now < failure[0] + REPORTED_WITHIN:
+                return HTTPStatus.SERVICE_UNAVAILABLE, failure[1]
+            if ha.cluster is None or ha.cluster.is_unlocked() or ha.is_leader():
+                return HTTPStatus.SERVICE_UNAVAILABLE, "it does not follow a primary"
+            self._until = now + FOLLOWED_FOR
+            if not self.is_running:
+                self._requested, self._of_primary = now, None
+                self._thread = threading.Thread(target=self._run, args=(ha,), name="slot copies", daemon=True)
+                self._thread.start()
+            # Only a round that began after an earlier request knows all slots that the caller has seen.
+            if self._requested and self._current_since >= self._requested:
+                self._requested = 0.0
+                return HTTPStatus.OK, COPIED
+            self._requested = self._requested or now
+            return HTTPStatus.ACCEPTED, "copying"
+
+    def _run(self, ha: Any) -> None:
+        # Imported on demand: most members never copy a slot.
+        import psycopg
+
+        from pgherd_instance.postgres import sessions
+        from pgherd_instance.postgres.slot_copies import LOGIN, SlotCopies
+
+        server = ha.state_handler
+        login = {**ha.cluster.leader.conn_kwargs(server.config.superuser), "options": LOGIN, "connect_timeout": 5}
+        login |= {"dbname": "postgres", "keepalives_idle": 5, "keepalives_interval": 2, "keepalives_count": 5}
+        try:
+            with (
+                sessions.connect(psycopg.conninfo.make_conninfo(**login)) as primary,
+                contextlib.closing(SlotCopies(Path(server.data_dir), primary, partial(self._restart, ha))) as copies,
+            ):
+                while (began := time.monotonic()) < self._until:
+                    self._of_primary = copies.follow(global_config.permanent_slots)
+                    self._current_since = began
+                    time.sleep(INTERVAL)
+        except (InstanceError, psycopg.Error, OSError) as error:
+            problem = sessions.described(error)
+            logger.info("no longer following the primary's logical slots: %s", problem)
+            with self._lock:
+                self._failure = (time.monotonic(), problem) if self._requested else None
+
+    def _restart(self, ha: Any, change: Callable[[], None]) -> None:
+        server, executor = ha.state_handler, ha._async_executor
+        failures: list[OSError] = []
+        changed = threading.Event()
+
+        def stop_and_start() -> bool:
+            if ha.is_leader() or not server.stop():
+                return False
+            try:
+                change()
+                changed.set()
+            except OSError as error:
+                failures.append(error)
+            return bool(server.start())
+
+        def is_done() -> bool:
+            with executor:
+                action = executor.schedule("copying logical slots")
+            if isinstance(action, str):
+                return False
+            logger.info("restarting with copies of the primary's logical slots")
+            executor.run(action, partial(ha.while_not_sync_standby, stop_and_start))
+            return True
+
+        within(BUSY_FOR, is_done, INTERVAL)
+        if not changed.is_set() or not within(STARTS_WITHIN, lambda: server.state == "running", INTERVAL):
+            raise InstanceError(str(failures[0]) if failures else "it did not restart; see its log")
+        self._until = time.monotonic() + FOLLOWED_FOR
+
+
+HANDOVER = Handover()
+
+
+def install() -> None:
+    add("patroni.api.RestApiHandler.do_POST_copy_slots", check_access(_answer_request))
+
+
+def _answer_request(handler: Any) -> None:
+    if handler._read_json_content(body_is_optional=True) is not None:
+        handler.write_response(*HANDOVER.request(handler.server.patroni.ha))

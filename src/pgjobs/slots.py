@@ -1,0 +1,21 @@
+"""What the members report about logical replication slots.
+
+A *client's slot* is a logical slot that Patroni's configuration does not declare, and that pgherd has not created.
+"""
+
+from __future__ import annotations
+
+TAG, CURRENT = "slots", "current"
+"""Under ``CURRENT``, this Patroni tag lists the slots of which a replica holds a usable, current copy.
+
+Each member with ``wal_level = logical`` has the tag, if its image keeps the slots of clients.
+"""
+LOST_SLOTS = "lost_slots"
+"""Key of Patroni's dynamic configuration: name of a logical slot → the time at which the primary first lacked it."""
+CLIENT_SLOTS = "client_slots"
+"""Key of Patroni's dynamic configuration: name of a client's slot → ``PRESENT``, or ``LOST`` until its confirmation."""
+PRESENT, LOST = "present", "lost"
+SHORT_LIVED = "^pgherd_(upgrade|transfer)_|_[0-9]+_sync_[0-9]+"
+"""Matches the slots of pgherd's upgrades and transfers, and those of a subscriber's table copies."""
+COPIED = "copied"
+"""The answer to ``POST /copy_slots`` once the member can take over with the slots of clients."""

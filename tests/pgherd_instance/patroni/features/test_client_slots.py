@@ -1,0 +1,146 @@
+"""The logical slots of clients survive a restart and a planned switchover, and any other loss is recorded."""
+
+from __future__ import annotations
+
+import json
+import signal
+
+import pytest
+
+from pgjobs.slots import CLIENT_SLOTS, CURRENT, LOST, LOST_SLOTS, PRESENT, TAG
+from tests.pgherd_instance.members import two_members
+from tests.pgherd_instance.pods import DCS, INITDB, Pod, Pods, wait
+
+pytestmark = pytest.mark.cluster
+
+SLOTS = "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) FROM pg_replication_slots WHERE slot_type = 'logical'"
+CREATE = "SELECT pg_create_logical_replication_slot('{}', 'test_decoding'{})"
+FAILOVER = ", false, false, true"
+DECLARED = {"type": "logical", "database": "postgres", "plugin": "test_decoding"}
+
+
+def members(pods: Pods, scope: str, major: int, **parameters: str) -> tuple[Pod, Pod]:
+    dcs = {**DCS, "postgresql": {"parameters": {"wal_level": "logical", "wal_keep_size": "16MB", **parameters}}}
+    configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": dcs}}
+    first, second = two_members(pods, scope, major, SPILO_CONFIGURATION=json.dumps(configuration))
+    first.sql("CREATE TABLE orders (id int)")
+    return first, second
+
+
+def consume(pod: Pod, slot: str) -> list[int]:
+    changes = f"SELECT data FROM pg_logical_slot_get_changes('{slot}', NULL, NULL) WHERE data ~ '^table public.orders'"
+    return [int(line.rpartition(":")[2]) for line in pod.sql(changes).splitlines()]
+
+
+def copies(pod: Pod) -> list[str]:
+    return list(pod.patroni().get("tags", {}).get(TAG, {}).get(CURRENT, ()))
+
+
+def switch_over(leader: Pod, candidate: Pod, *, copies_first: bool = True) -> None:
+    def has_copies() -> bool:
+        status = candidate.steer("POST", "/copy_slots", {}, password=candidate.api_password)
+        assert status in (200, 202), candidate.log()[-3000:]
+        return status == 200
+
+    def is_listed() -> bool:
+        listed = leader.patroni("cluster").get("members", ())
+        return any((one["name"], one["state"]) == (candidate.name, "streaming") for one in listed)
+
+    def has_begun() -> bool:
+        request = {"leader": leader.name, "candidate": candidate.name}
+        return (
+            candidate.is_primary() or leader.steer("POST", "/switchover", request, password=leader.api_password) == 200
+        )
+
+    if copies_first:
+        wait("the candidate has the slots", has_copies, leader, candidate)
+    wait("the candidate streams", lambda: candidate.is_streaming() and is_listed(), leader, candidate)
+    wait("the switchover begins", has_begun, leader, candidate)
+    wait("the roles have changed", lambda: candidate.is_primary() and leader.is_streaming(), leader, candidate)
+
+
+def test_a_restart_keeps_the_slot_of_a_client(pods: Pods) -> None:
+    """A slot that has left Patroni's configuration is still dropped."""
+    dcs = {**DCS, "slots": {"feed": DECLARED}, "postgresql": {"parameters": {"wal_level": "logical"}}}
+    configuration = {"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": dcs}}
+    pod = pods.make("kept-slot-0", 18, SPILO_CONFIGURATION=json.dumps(configuration))
+    pod.start()
+    wait("it has the declared slot", lambda: pod.is_primary() and pod.sql(SLOTS) == "feed", pod)
+    pod.sql("CREATE TABLE orders (id int)", CREATE.format("own", ""), "INSERT INTO orders VALUES (1)")
+    wait("the slot is recorded", lambda: pod.patroni("config").get(CLIENT_SLOTS) == {"own": PRESENT}, pod)
+    pod.signal(signal.SIGTERM)
+    pod.ended()
+    pod.start()
+    wait("it leads again", pod.is_primary, pod)
+    pod.configure({"slots": None})
+    wait("only the declared slot is dropped", lambda: pod.sql(SLOTS) == "own", pod)
+    assert consume(pod, "own") == [1]
+    pod.sql("SELECT pg_drop_replication_slot('own')")
+    wait("the record is removed", lambda: pod.patroni("config").get(CLIENT_SLOTS, "none") == "none", pod)
+    assert not pod.patroni("config").get(LOST_SLOTS)
+    pod.end()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("major", [14, 18])
+def test_a_planned_switchover_carries_a_slot_and_another_one_reports_its_loss(pods: Pods, major: int) -> None:
+    """The replica has already removed the WAL that the consumer has not read."""
+    first, second = both = members(pods, f"carried{major}", major)
+    first.sql(CREATE.format("own", FAILOVER if major >= 17 else ""), "INSERT INTO orders VALUES (1)")
+    assert consume(first, "own") == [1]
+    first.sql("INSERT INTO orders VALUES (2)")
+    needed = second.data / "pg_wal" / first.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")
+
+    def is_removed() -> bool:
+        first.sql("CREATE TABLE brief (); DROP TABLE brief", "SELECT pg_switch_wal()", "CHECKPOINT")
+        second.sql("CHECKPOINT")
+        return not needed.exists()
+
+    wait("the replica has the WAL", needed.exists, *both)
+    wait("the replica removes it", is_removed, *both)
+    first.sql("INSERT INTO orders VALUES (3)")
+    switch_over(first, second)
+    second.sql("INSERT INTO orders VALUES (4)")
+    assert consume(second, "own") == [2, 3, 4]
+    wait("the previous primary drops its slot", lambda: not first.sql(SLOTS), *both)
+    assert not second.patroni("config").get(LOST_SLOTS)
+
+    switch_over(second, first, copies_first=False)
+    wait("the loss is recorded", lambda: "own" in first.patroni("config").get(LOST_SLOTS, ()), *both)
+    first.sql(CREATE.format("own", ""))
+    first.wait_for_cycles(2)
+    assert first.patroni("config")[CLIENT_SLOTS] == {"own": LOST}
+    first.configure({LOST_SLOTS: {"own": None}})
+    wait("it is confirmed", lambda: first.patroni("config").get(CLIENT_SLOTS) == {"own": PRESENT}, *both)
+    assert not first.patroni("config")[LOST_SLOTS]
+    for pod in both:
+        pod.end()
+
+
+@pytest.mark.long
+def test_a_failover_slot_follows_each_change_of_the_primary(pods: Pods) -> None:
+    first, second = both = members(pods, "native", 18, sync_replication_slots="on", hot_standby_feedback="on")
+    first.sql(CREATE.format("native", FAILOVER))
+    first.configure({"slots": {"feed": DECLARED}})
+    position = "SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = 'native'"
+
+    def await_copies(primary: Pod, replica: Pod) -> None:
+        def is_copied() -> bool:
+            primary.sql("SELECT pg_log_standby_snapshot()")
+            assert consume(primary, "native") == []
+            return copies(replica) == ["feed", "native"]
+
+        wait("the replica reports its copies", is_copied, *both)
+        wait("it has the same position", lambda: replica.sql(position) == primary.sql(position), *both)
+
+    for number, (primary, replica) in enumerate([both, (second, first)]):
+        primary.sql(f"INSERT INTO orders VALUES ({number})")
+        assert consume(primary, "native") == [number]
+        await_copies(primary, replica)
+        switch_over(primary, replica, copies_first=False)
+    assert consume(first, "native") == []
+    await_copies(first, second)
+    second.sql("ALTER SYSTEM SET sync_replication_slots = off", "SELECT pg_reload_conf()")
+    wait("it withdraws the claim", lambda: copies(second) == ["feed"], *both)
+    for pod in both:
+        pod.end()
