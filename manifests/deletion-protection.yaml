@@ -3,6 +3,36 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
+  name: pgherd-protected-claims
+  labels:
+    app.kubernetes.io/name: pgherd
+    app.kubernetes.io/instance: pgherd
+    app.kubernetes.io/version: 0.4.0
+spec:
+  failurePolicy: Fail
+  paramKind:
+    apiVersion: v1
+    kind: PersistentVolumeClaim
+  matchConstraints:
+    resourceRules:
+    - apiGroups:
+      - ''
+      apiVersions:
+      - v1
+      resources:
+      - namespaces
+      operations:
+      - DELETE
+  validations:
+  - expression: has(params.metadata.deletionTimestamp)
+    reason: Forbidden
+    messageExpression: '''postgresql '' + request.namespace + ''/'' + params.metadata.labels[''pgherd.io/protected''] + ''
+      has spec.deletionProtection. To delete it, first run: pgherd set -n '' + request.namespace + '' '' + params.metadata.labels[''pgherd.io/protected'']
+      + '' deletionProtection=false'''
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
   name: pgherd-protected-clusters
   labels:
     app.kubernetes.io/name: pgherd
@@ -91,6 +121,25 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: pgherd-protected-claims
+  labels:
+    app.kubernetes.io/name: pgherd
+    app.kubernetes.io/instance: pgherd
+    app.kubernetes.io/version: 0.4.0
+spec:
+  policyName: pgherd-protected-claims
+  validationActions:
+  - Deny
+  paramRef:
+    selector:
+      matchExpressions:
+      - key: pgherd.io/protected
+        operator: Exists
+    parameterNotFoundAction: Allow
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: pgherd-protected-clusters
   labels:
     app.kubernetes.io/name: pgherd
@@ -134,4 +183,6 @@ spec:
       matchExpressions:
       - key: pgherd.io/only-copy
         operator: Exists
+      - key: pgherd.io/protected
+        operator: DoesNotExist
     parameterNotFoundAction: Allow

@@ -381,6 +381,12 @@ ONLY_COPY = _label(
     _OPERATOR,
     "The cluster's name, while no backup is known to have its data. The namespace cannot be deleted then.",
 )
+PROTECTED = _label(
+    "pgherd.io/protected",
+    _CLAIM,
+    _OPERATOR,
+    "The cluster's name, while it has `spec.deletionProtection`. The namespace cannot be deleted then.",
+)
 STARTS_ALONE = _annotation(
     "pgherd.io/asleep", _CLAIM, _OPERATOR, "This is member 0, and no member has led since, so it starts alone."
 )

@@ -16,7 +16,7 @@ from pgherd.facts.secret_owner import claimed_by
 from pgherd.facts.volume_kinds import WAL
 from pgherd.kube.client import Kube, Preconditions, Selection
 from pgherd.kube.resources import CLAIMS, CONFIG_MAPS, PODS, POSTGRESQLS, SECRETS, STATEFUL_SETS, Ref
-from pgjobs.keys import DELETION_CONFIRMED, ONLY_COPY
+from pgjobs.keys import DELETION_CONFIRMED, ONLY_COPY, PROTECTED
 
 Kept = Sequence[tuple[Ref[Any], str]]
 """Objects, each with its uid."""
@@ -65,7 +65,7 @@ async def kept_objects(session: Session, name: str, claims: Sequence[PersistentV
 
 async def delete_kept(session: Session, name: str, labels: Mapping[str, str], kept: Kept) -> None:
     """Free the name, and delete the objects. ``labels`` are those of a claim."""
-    of_cluster = {label: value for label, value in labels.items() if label != ONLY_COPY}
+    of_cluster = {label: value for label, value in labels.items() if label not in (ONLY_COPY, PROTECTED)}
     with suppress(AlreadyExists):
         await session.kube.create(CONFIG_MAPS.whole(), free_name_record(Key(session.namespace, name), of_cluster))
     for ref, uid in kept:

@@ -15,7 +15,7 @@ from pgjobs.free_name import record_name
 from pgjobs.keys import DELETION_CONFIRMED
 
 FIELD = "deletionProtection"
-POLICIES = ("clusters", "namespaces", "volumes")
+POLICIES = ("clusters", "namespaces", "claims", "volumes")
 """The admission policies and their bindings have names that end with ``-protected-`` and one of these."""
 
 

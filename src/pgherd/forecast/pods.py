@@ -11,6 +11,7 @@ from typing import Any
 
 import msgspec
 
+from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.instances import Instance
 from pgherd.facts.view import View, fields
 from pgherd.facts.volume_kinds import WAL
@@ -21,7 +22,7 @@ from pgherd.forecast.world import World
 from pgherd.plan.comparison.template import images, template_of
 from pgherd.plan.deletion.only_copy import is_backed_up
 from pgherd.plan.volumes.consent import has_consent
-from pgjobs.keys import ONLY_COPY
+from pgjobs.keys import ONLY_COPY, PROTECTED
 
 _COUNTS = ("replicas", "updated_replicas", "ready_replicas")
 
@@ -114,10 +115,14 @@ def _make_pod(world: World, statefulset: StatefulSet, ordinal: int) -> None:
 
 
 def _labeled(world: World, claim: View) -> View:
-    """Give a new claim its label at once. As a step of its own, that would only lengthen the forecast."""
-    if has_consent(world.observed, world.config) or is_backed_up(world.observed):
+    """Give a new claim its labels at once. As steps of their own, they would only lengthen the forecast."""
+    observed = world.observed
+    is_only_copy = not (has_consent(observed, world.config) or is_backed_up(observed))
+    wanted = {ONLY_COPY: is_only_copy, PROTECTED: is_protected(observed.resource)}
+    labels = {label: observed.key.name for label, is_wanted in wanted.items() if is_wanted}
+    if not labels:
         return claim
-    metadata = msgspec.structs.replace(claim.metadata, labels={ONLY_COPY: world.observed.key.name})
+    metadata = msgspec.structs.replace(claim.metadata, labels=labels)
     return msgspec.structs.replace(claim, metadata=metadata)
 
 

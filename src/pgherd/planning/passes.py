@@ -52,6 +52,7 @@ from pgherd.plan.context import requested_context
 from pgherd.plan.databases.creation_warnings import creation_warnings
 from pgherd.plan.databases.helper_warnings import helper_warnings
 from pgherd.plan.deletion.kept_objects import plan_kept_objects
+from pgherd.plan.deletion.only_copy import label_protected_claims
 from pgherd.plan.deletion.tear_down import FINALIZER, plan_deletion
 from pgherd.plan.effective.checks import effective_context
 from pgherd.plan.effective.extensions import removed_extensions
@@ -220,7 +221,8 @@ async def plan_pass(
 
 def _with_invalid_manifest(observed: Observed, config: OperatorConfiguration) -> PlannedPass:
     """Change nothing, except that ``spec.deletionProtection`` takes effect."""
-    steps = tuple(plan_kept_objects(observed, config)) if is_protected(observed.resource) else ()
+    is_set = is_protected(observed.resource)
+    steps = tuple(plan_kept_objects(observed, config) if is_set else label_protected_claims(observed))
     return PlannedPass(observed, Plan(observed.key, (Section("kept objects", steps),) if steps else ()))
 
 

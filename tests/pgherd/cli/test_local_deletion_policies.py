@@ -13,7 +13,7 @@ from pgherd.api.crd import postgresql_crd
 from pgherd.cli.local.deletion_policies import CLUSTERS, refuse_deletion
 from pgherd.facts.deletion_protection import only_copy_refusal, refusal
 from pgherd.facts.key import Key
-from pgjobs.keys import ONLY_COPY
+from pgjobs.keys import ONLY_COPY, PROTECTED
 from tests.support.platform.clusters import manifest
 
 
@@ -35,6 +35,11 @@ def test_protected_clusters_and_only_copies_keep_their_namespace(tmp_path: Path)
         assert answer("namespaces", "", "default").endswith(only_copy_refusal(Key("default", "acid-a")))
         api.delete("persistentvolumeclaims", "default", "pgdata-acid-a-0")
         assert answer("namespaces", "", "default") == "deleted"
+
+        metadata = {"name": "pgdata-acid-c-0", "namespace": "default", "labels": {PROTECTED: "acid-c"}}
+        api.create("persistentvolumeclaims", {"metadata": metadata, "spec": volume})
+        assert answer("namespaces", "", "default").endswith(refusal(Key("default", "acid-c")))
+        api.delete("persistentvolumeclaims", "default", "pgdata-acid-c-0")
 
         api.create(CRDS, postgresql_crd())
         cluster = manifest("acid-b", deletionProtection=True)

@@ -10,7 +10,7 @@ import pytest
 from pgherd.api.crd import postgresql_crd
 from pgherd.facts.deletion_protection import only_copy_refusal, refusal
 from pgherd.facts.key import Key
-from pgjobs.keys import ONLY_COPY
+from pgjobs.keys import ONLY_COPY, PROTECTED
 from tests.support.host.polling import eventually
 from tests.support.kube.kubeservers import own_kubernetes
 from tests.support.platform.clusters import manifest
@@ -25,8 +25,8 @@ CONTROLLER = {"Impersonate_User": "system:serviceaccount:kube-system:namespace-c
 @pytest.mark.parametrize(
     ("values", "options", "count"),
     [
-        ({}, SERVED, 6),
-        ({}, (), 6),
+        ({}, SERVED, 8),
+        ({}, (), 8),
         ({}, ("--kube-version", "1.29.9"), 0),
         ({"deletionPolicies.enabled": False}, SERVED, 0),
         ({"rbac.create": False}, SERVED, 0),
@@ -50,17 +50,19 @@ def test_only_protected_clusters_and_their_namespaces_are_refused(helm_path, tmp
 
         helm, shop = Helm(helm_path, tmp_path, server.kubeconfig), f"{CLUSTERS.format('shop')}/acid-shop"
         helm("install", "demo", str(CHART), "--skip-crds", "--set", "configTarget=ConfigMap")
-        for name in ("shop", "plain", "empty", "kept"):
+        for name in ("shop", "plain", "empty", "kept", "safe"):
             server.call("POST", NAMESPACES, {"metadata": {"name": name}})
         assert "deletion protection" not in doctor()
         assert answer(f"{NAMESPACES}/empty") == "deleted", "the CRD is missing"
 
         volume = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-        for namespace, labels in {"kept": {ONLY_COPY: "acid-b"}, "plain": {}}.items():
+        for namespace, labels in {"kept": {ONLY_COPY: "acid-b"}, "safe": {PROTECTED: "acid-b"}, "plain": {}}.items():
             claim = {"metadata": {"name": "pgdata-acid-b-0", "labels": labels}, "spec": volume}
             assert server.call("POST", f"{NAMESPACES}/{namespace}/persistentvolumeclaims", claim).code == 201
         kept = only_copy_refusal(Key("kept", "acid-b"))
         eventually(lambda: answer(f"{NAMESPACES}/kept").endswith(kept), "a kept volume needs no CRD")
+        protected = refusal(Key("safe", "acid-b"))
+        eventually(lambda: answer(f"{NAMESPACES}/safe").endswith(protected), "a protected volume needs no CRD")
         server.call("DELETE", f"{NAMESPACES}/kept/persistentvolumeclaims/pgdata-acid-b-0")
         eventually(lambda: answer(f"{NAMESPACES}/kept") == "deleted", "a deleted claim keeps nothing")
 

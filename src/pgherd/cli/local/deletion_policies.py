@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from localkube.api import Api, Object, Status
-from pgherd.facts.deletion_protection import only_copy_refusal, refusal_for
+from pgherd.facts.deletion_protection import only_copy_refusal, refusal, refusal_for
 from pgherd.facts.key import Key
-from pgjobs.keys import ONLY_COPY
+from pgjobs.keys import ONLY_COPY, PROTECTED
 
 CLUSTERS = "postgresqls.acid.zalan.do"
 
@@ -24,6 +24,7 @@ def _of_namespace(api: Api, namespace: str) -> Iterator[str]:
     with suppress(Status):  # the CRD may be missing
         yield from map(refusal_for, api.list(CLUSTERS, namespace))
     for claim in api.list("persistentvolumeclaims", namespace):
-        cluster = (claim["metadata"].get("labels") or {}).get(ONLY_COPY)
-        if cluster and not claim["metadata"].get("deletionTimestamp"):
-            yield only_copy_refusal(Key(namespace, cluster))
+        for label, message in ((PROTECTED, refusal), (ONLY_COPY, only_copy_refusal)):
+            cluster = (claim["metadata"].get("labels") or {}).get(label)
+            if cluster and not claim["metadata"].get("deletionTimestamp"):
+                yield message(Key(namespace, cluster))

@@ -17,7 +17,7 @@ from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.metadata import OwnerReference
 from pgherd.facts.observed import Observed
 from pgherd.facts.view import View
-from pgherd.plan.deletion.only_copy import keeps_data
+from pgherd.plan.deletion.only_copy import keeps_data, label_protected_claims
 from pgherd.plan.deletion.tear_down import Group, groups, members_of
 from pgherd.plan.steps import PatchObject
 
@@ -26,7 +26,7 @@ KINDS = ("PersistentVolumeClaim", "Secret")
 
 
 def plan_kept_objects(observed: Observed, config: OperatorConfiguration) -> Iterator[PatchObject]:
-    """Remove the references to owners that are deleted together with the cluster."""
+    """Remove the references to owners that are deleted together with the cluster, and label the protected claims."""
     keeper = "pgherd" if keeps_data(observed, config) else "the configuration"
     keeper = "spec.deletionProtection" if is_protected(observed.resource) else keeper
     for kind, view in _surviving_objects(observed, config):
@@ -43,6 +43,7 @@ def plan_kept_objects(observed: Observed, config: OperatorConfiguration) -> Iter
             what="remove the owner reference",
             resource_version=metadata.resource_version,
         )
+    yield from label_protected_claims(observed)
 
 
 def _surviving_objects(observed: Observed, config: OperatorConfiguration) -> list[tuple[str, View]]:

@@ -4,7 +4,7 @@ Invariant: a missing manifest is no consent. The consent is a person's confirmat
 the lifetime of a temporary clone. Without one, the volumes go only if the stopped primary has found its last commit in
 the archive.
 
-An admission policy refuses to delete a namespace with a labeled claim. The label outlasts the resource and its CRD.
+An admission policy refuses to delete a namespace with a labeled claim. The labels outlast the resource and its CRD.
 """
 
 from __future__ import annotations
@@ -15,11 +15,12 @@ from pgherd.api.conditions import ConditionType
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.conditions.problems import is_restorable
+from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.observed import Observed
 from pgherd.facts.previous_copies import stored_copies
 from pgherd.plan.steps import PatchObject
 from pgherd.plan.volumes.consent import has_consent
-from pgjobs.keys import ONLY_COPY
+from pgjobs.keys import ONLY_COPY, PROTECTED
 
 CLAIM = "PersistentVolumeClaim"
 
@@ -63,15 +64,27 @@ def plan_only_copy(observed: Observed, config: OperatorConfiguration) -> Iterato
 
 
 def label_claims(observed: Observed, *, is_only_copy: bool) -> Iterator[PatchObject]:
-    value = observed.key.name if is_only_copy else None
+    return _label(observed, ONLY_COPY, "no backup is known to have its data", is_wanted=is_only_copy)
+
+
+def label_protected_claims(observed: Observed) -> Iterator[PatchObject]:
+    """Repeat ``spec.deletionProtection`` on the claims.
+
+    The policy that reads the field allows everything while an API server cannot resolve the CRD, as after its start.
+    """
+    return _label(observed, PROTECTED, "spec.deletionProtection is set", is_wanted=is_protected(observed.resource))
+
+
+def _label(observed: Observed, label: str, reason: str, *, is_wanted: bool) -> Iterator[PatchObject]:
+    value = observed.key.name if is_wanted else None
     for claim in observed.volumes.retained.values():
-        if claim.metadata.labels.get(ONLY_COPY) != value:
+        if claim.metadata.labels.get(label) != value:
             yield PatchObject(
-                reason="no backup is known to have its data" if is_only_copy else "its namespace may be deleted",
+                reason=reason if is_wanted else "its namespace may be deleted",
                 kind=CLAIM,
                 namespace=claim.metadata.namespace,
                 name=claim.metadata.name,
-                patch={"metadata": {"labels": {ONLY_COPY: value}}},
-                what=f"{'add' if is_only_copy else 'remove'} the label {ONLY_COPY}",
+                patch={"metadata": {"labels": {label: value}}},
+                what=f"{'add' if is_wanted else 'remove'} the label {label}",
                 uid=claim.metadata.uid,
             )

@@ -10,6 +10,7 @@ from pgherd.client.recovery.restore import beside
 from pgherd.facts.merge_patch import merged
 from pgherd.plan.steps import Impact
 from pgjobs.keys import CLONE_UNTIL
+from pgjobs.keys import PROTECTED as LABEL
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.life import Life
 
@@ -37,6 +38,16 @@ def test_the_owners_go_and_return_without_a_restart() -> None:
         assert {step.impact for _ in range(3) for step in life.reconcile().steps} == {Impact.NONE}
         life.settle()
         assert owned_kinds(life) == (set() if is_on else owned)
+
+
+def test_the_claims_repeat_the_field_until_it_is_cleared() -> None:
+    life = Life.begin()
+    life.settle()
+    for is_on in (True, False):
+        life.change(deletionProtection=is_on)
+        life.settle()
+        labels = {claim.metadata.labels.get(LABEL) for claim in life.world.observed.claims.values()}
+        assert labels == {"acid-demo" if is_on else None}
 
 
 def test_a_deletion_removes_only_the_owners_and_then_the_finalizer() -> None:
