@@ -44,7 +44,9 @@ PAUSE = 1.0
 LINES, LAST_LINES = 100, 10
 """Number of log lines read per poll, and number quoted in an error."""
 RESTORED = re.compile(r" pgherd_instance\.dump_restore: (\d+) is restored(?:: (.*))?")
+EMPTY_VIEW = re.compile(r" pgherd_instance\.dump_restore: (materialized view .*)")
 PROGRESS = re.compile(r" progress: (.*)")
+NOT_RESTORED = "materialized views are refreshed, and stay empty if they read foreign tables or dblink"
 
 
 @dataclass(frozen=True)
@@ -75,6 +77,8 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
             return
         if new == name or await session.kube.find(POSTGRESQLS.at(session.namespace, new)) is not None:
             raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: choose another name with --as")
+        output.note(what_is_off(manifest))
+        output.note(NOT_RESTORED)
         confirm(f"Create {session.namespace}/{new} with the {options.dump} logical backup of {name}?", yes=options.yes)
         await send(session.kube, as_new(manifest))
         output.say(f"postgresql {session.namespace}/{new} is being created")
@@ -87,7 +91,6 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
         output.say(f"{title} restores the dump")
         with on_interrupt(f"{title} continues without this command"):
             await _follow(session, restoring, new)
-    output.note(what_is_off(manifest))
     output.say(f"the dump is restored; to connect: pgherd psql {new}")
 
 
@@ -182,6 +185,8 @@ async def _follow(session: Session, job: dict[str, Any], target: str) -> None:
                 image = container.get("image", "")
                 fix = f"set logical_backup_docker_image to pgherd/postgres, pgherd delete {target}, and restore again"
                 raise PgherdError(f"Job {name} ended without restoring a dump. Its image is {image}. To fix: {fix}")
+            for hit in filter(None, map(EMPTY_VIEW.search, lines)):
+                output.note(f"{hit[1]}. To fix: turn them on, and run REFRESH MATERIALIZED VIEW")
             return
         await asyncio.sleep(PAUSE)
 

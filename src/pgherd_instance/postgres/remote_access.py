@@ -18,6 +18,7 @@ from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.remote_access import DBLINK_OFF, RECORD, DisabledAccess, read_record
+from pgjobs.sql_quoting import ascii_literal
 
 logger = logging.getLogger(__name__)
 
@@ -76,6 +77,16 @@ def disable_in(session: Session) -> DisabledAccess:
     for (oid,) in functions:
         session.execute(_DISABLE_FUNCTION, (DBLINK_OFF, oid))
     return DisabledAccess({name: handler for _, name, handler in wrappers}, bool(functions))
+
+
+def disabling_block() -> str:
+    """Return :func:`disable_in` as PL/pgSQL. It sets ``disabled`` to the handlers, or to NULL if nothing was on."""
+    function = _DISABLE_FUNCTION % (ascii_literal(DBLINK_OFF), f"ANY (ARRAY({_DBLINK}))")
+    return f"""
+SELECT coalesce(jsonb_object_agg(name, handler), '{{}}') INTO disabled FROM ({_WRAPPERS}) AS w (oid, name, handler)
+HAVING count(*) > 0 OR EXISTS ({_DBLINK});
+{_DISABLE_WRAPPER % f"ANY (SELECT oid FROM ({_WRAPPERS}) AS w)"};
+{function};"""  # noqa: S608
 
 
 def databases_to_spare(conninfo: str) -> list[str]:

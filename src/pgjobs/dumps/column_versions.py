@@ -9,7 +9,7 @@ Invariant: all other bytes stay as they are, including rows, comments and functi
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from pgjobs.sql_quoting import NAME
 
@@ -34,9 +34,12 @@ def without_version(statement: str) -> str:
     return found["head"] + ", ".join(kept) + found["tail"] if kept else ""
 
 
-def without_versions(script: Iterable[bytes]) -> Iterator[bytes]:
-    """Yield the unedited output of pg_dump, pg_dumpall or pg_restore without the option."""
-    versions = VersionFilter()
+def without_versions(script: Iterable[bytes], edit: Callable[[str], str] = str) -> Iterator[bytes]:
+    """Yield the unedited output of pg_dump, pg_dumpall or pg_restore without the option.
+
+    ``edit`` may replace each statement but ``COPY``. It gets a body with ``BEGIN ATOMIC`` in several parts.
+    """
+    versions = VersionFilter(edit)
     yield from filter(None, map(versions.feed, script))
     if rest := versions.rest():
         yield rest
@@ -45,7 +48,8 @@ def without_versions(script: Iterable[bytes]) -> Iterator[bytes]:
 class VersionFilter:
     """Filters a script that arrives in pieces, which may end anywhere. It holds back at most one statement."""
 
-    def __init__(self) -> None:
+    def __init__(self, edit: Callable[[str], str] = str) -> None:
+        self._edit = edit
         self._buffer = b""
         self._position = 0
         self._in_rows = False
@@ -71,7 +75,7 @@ class VersionFilter:
             self._in_rows = True
             return self._take(end - 1)  # without rows, this line break begins their end
         text = self._take(end).decode(errors="surrogateescape")
-        return without_version(text).encode(errors="surrogateescape")
+        return self._edit(without_version(text)).encode(errors="surrogateescape")
 
     def _rows(self) -> bytes | None:
         end = self._buffer.find(_END_OF_ROWS, self._position)

@@ -19,6 +19,7 @@ import subprocess
 import tempfile
 from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 
 from psycopg.conninfo import make_conninfo
 
@@ -27,12 +28,13 @@ from pgarchive.errors import Missing
 from pgarchive.progress import Progress, readable
 from pgarchive.store import Store
 from pgdiagnosis import log_texts
-from pgherd_instance.jobs.dumps import dump_store
+from pgherd_instance.jobs.dumps import dump_store, isolation
 from pgherd_instance.jobs.dumps.dump_files import GLOBALS, StoredFile
+from pgherd_instance.jobs.dumps.isolation import Isolation
 from pgherd_instance.postgres import remote_access
-from pgherd_instance.replication import subscriptions
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.dumps.column_versions import without_versions
+from pgjobs.sql_quoting import ascii_literal
 
 # `pgherd restore --dump` finds the result in the log by this name, also when its version differs from the image's.
 logger = logging.getLogger("pgherd_instance.dump_restore")
@@ -43,12 +45,39 @@ SHOWN = 20
 """Maximum number of errors in the message. The log has all of them."""
 DATABASES = "SELECT datname FROM pg_database"
 ROLES = "SELECT quote_ident(rolname) FROM pg_roles"
+SPARED = "SELECT oid FROM pg_database WHERE datname = ANY ({}::text[])"
 SUBSCRIPTIONS = "SELECT oid FROM pg_subscription"
+OPTIONS = "-c default_transaction_read_only=off -c role=none -c session_replication_role=replica"
+"""The settings and event triggers that the dump has restored must not affect the rest of it."""
+WITHOUT_EVENT_TRIGGERS = "SELECT ' -c event_triggers=off' FROM pg_settings WHERE name = 'event_triggers'"
 PASSWORD = re.compile(rb" PASSWORD '[^']*'")
 
 
-def restore(store: Store, desired: str, host: str) -> None:
+@dataclass(frozen=True)
+class Target:
+    """The server that is restored into. ``options`` are those of each session."""
+
+    host: str
+    options: str
+    isolation: Isolation
+
+    @classmethod
+    def of(cls, host: str, *, is_copy: bool) -> Target:
+        login = make_conninfo(dump_store.conninfo("postgres"), host=host)
+        names = [] if is_copy else remote_access.databases_to_spare(login)
+        spared = _psql(host, SPARED.format(f"ARRAY[{', '.join(map(ascii_literal, names))}]")).split()
+        existing = _psql(host, SUBSCRIPTIONS).split()
+        options = OPTIONS + _psql(host, WITHOUT_EVENT_TRIGGERS).rstrip()
+        return cls(host, options, Isolation([*map(int, spared)], [*map(int, existing)]))
+
+    def conninfo(self, database: str) -> str:
+        return make_conninfo(dump_store.conninfo(database), host=self.host, options=self.options)
+
+
+def restore(store: Store, desired: str, host: str, *, is_copy: bool = False) -> None:
     """Restore the dump ``desired``: ``latest`` or a Unix timestamp. Credentials and port come from the environment.
+
+    Unless the target is a new copy, its databases that have foreign tables or ``dblink`` already keep them on.
 
     :raises InstanceError: the dump does not exist, or PostgreSQL rejected a part of it.
     :raises ArchiveError: the dump cannot be read completely and is partly restored.
@@ -62,12 +91,12 @@ def restore(store: Store, desired: str, host: str) -> None:
     logger.info("restoring %d from %s into %s", timestamp, store, host)
     errors, files = [], _files(store, timestamp)
     reader = DumpReader(store, files)
-    with _isolating(host):
-        for file in files:
-            if file.database:
-                errors += _restore_database(reader.read(file), file.database, host)
-            else:
-                errors += _run_sql(reader.read(file), host)
+    target = Target.of(host, is_copy=is_copy)
+    for file in files:
+        if file.database:
+            errors += _restore_database(reader.read(file), file.database, target)
+        else:
+            errors += _run_sql(reader.read(file), target)
     missing = {file.database for file in files if file.database} - set(_psql(host, DATABASES).splitlines())
     errors += [f"database {name} is missing" for name in sorted(missing)]
     errors = errors or reader.differences()
@@ -76,19 +105,6 @@ def restore(store: Store, desired: str, host: str) -> None:
         raise InstanceError(f"the dump {timestamp} was restored with errors: {'; '.join(errors[:SHOWN])}{more}")
     # `pgherd restore` reports success only if it finds this line.
     logger.info("%d is restored: %s", timestamp, readable(sum(file.size for file in files)))
-
-
-@contextlib.contextmanager
-def _isolating(host: str) -> Iterator[None]:
-    """Disable the remote access that the block restores, and detach its subscriptions from the original's slots."""
-    login = make_conninfo(dump_store.conninfo("postgres"), host=host)
-    existing = [int(oid) for oid in _psql(host, SUBSCRIPTIONS).split()]
-    spared = remote_access.databases_to_spare(login)
-    try:
-        yield
-    finally:
-        subscriptions.disable(login, spared=existing)
-        remote_access.disable(login, spared=spared)
 
 
 def _files(store: Store, timestamp: int) -> list[StoredFile]:
@@ -108,13 +124,14 @@ def _files(store: Store, timestamp: int) -> list[StoredFile]:
     return sorted(files, key=lambda file: not file.name.endswith(GLOBALS))
 
 
-def _run_sql(stored: Iterable[bytes], host: str) -> list[str]:
-    existing = set(_psql(host, ROLES).encode().splitlines())
-    return _run_script(_keeping(existing, without_versions(decompress("gz", stored))), "postgres", host)
+def _run_sql(stored: Iterable[bytes], target: Target) -> list[str]:
+    existing = set(_psql(target.host, ROLES).encode().splitlines())
+    return _run_script(_keeping(existing, decompress("gz", stored)), "postgres", target)
 
 
-def _run_script(script: Iterable[bytes], database: str, host: str) -> list[str]:
-    return _feed(["psql", "--no-psqlrc", "--quiet", "--host", host, "--file=-", dump_store.conninfo(database)], script)
+def _run_script(script: Iterable[bytes], database: str, target: Target) -> list[str]:
+    command = ["psql", "--no-psqlrc", "--quiet", "--file=-", target.conninfo(database)]
+    return _feed(command, without_versions(script, target.isolation.edited))
 
 
 def _keeping(existing: set[bytes], content: Iterable[bytes]) -> Iterator[bytes]:
@@ -139,25 +156,23 @@ def _keeping(existing: set[bytes], content: Iterable[bytes]) -> Iterator[bytes]:
     yield line
 
 
-def _restore_database(content: Iterator[bytes], database: str, host: str) -> list[str]:
-    """Restore one database, creating it if necessary."""
-    exists = database in _psql(host, DATABASES).splitlines()
-    first, creation = (database, []) if exists else ("postgres", ["--create"])
-    definitions, content = _peek_definitions(content, creation)
-    portable = b"".join(without_versions([definitions]))
-    if portable == definitions:
-        return _pg_restore(content, first, host, creation)
+def _restore_database(content: Iterator[bytes], database: str, target: Target) -> list[str]:
+    """Restore one database with its owner, privileges and settings, creating it if necessary."""
+    scripts = []
+    for options in (["--create", "--section=pre-data"], ["--section=post-data"]):
+        script, errors, content = _peek_definitions(content, options)
+        if errors:
+            return errors
+        scripts.append(script)
+    before, after = scripts
+    errors = _run_script([before], "postgres", target)
     # The rows do not pass through psql, which can take them for statements if their table is missing.
-    errors = _run_script([portable], first, host)
-    return errors + _pg_restore(content, database, host, ["--section=data", "--section=post-data"])
+    errors += _feed(["pg_restore", "--section=data", "--dbname", target.conninfo(database)], content)
+    return errors + _run_script([after], database, target)
 
 
-def _pg_restore(content: Iterable[bytes], database: str, host: str, options: Sequence[str]) -> list[str]:
-    return _feed(["pg_restore", "--host", host, *options, "--dbname", dump_store.conninfo(database)], content)
-
-
-def _peek_definitions(content: Iterator[bytes], options: Sequence[str]) -> tuple[bytes, Iterator[bytes]]:
-    """Return the statements that precede an archive's rows, or none if it is unreadable, and the whole content."""
+def _peek_definitions(content: Iterator[bytes], options: Sequence[str]) -> tuple[bytes, list[str], Iterator[bytes]]:
+    """Return a script with definitions of an archive, the errors in reading them, and the whole content."""
     head: list[bytes] = []
 
     def recorded() -> Iterator[bytes]:
@@ -167,8 +182,8 @@ def _peek_definitions(content: Iterator[bytes], options: Sequence[str]) -> tuple
 
     with tempfile.NamedTemporaryFile() as script:
         # pg_restore exits after the table of contents.
-        errors = _feed(["pg_restore", *options, "--section=pre-data", f"--file={script.name}"], recorded())
-        return b"" if errors else script.read(), itertools.chain(head, content)
+        errors = _feed(["pg_restore", *options, f"--file={script.name}"], recorded())
+        return script.read(), errors, itertools.chain(head, content)
 
 
 def _psql(host: str, query: str) -> str:
@@ -199,7 +214,11 @@ def _feed(command: Sequence[str], content: Iterable[bytes]) -> list[str]:
                 # The buffer may hold data that can no longer be flushed.
                 with contextlib.suppress(BrokenPipeError):
                     program.stdin.close()
-            lines = list(log_texts.client_errors(output.result().decode(errors="replace").splitlines()))
+            messages = output.result().decode(errors="replace").splitlines()
+    for view in isolation.empty_views(messages):
+        # `pgherd restore` prints this line.
+        logger.warning("materialized view %s is empty, because foreign tables and dblink are off", view)
+    lines = list(log_texts.client_errors(messages))
     for line in lines:
         logger.info("%s: %s", command[0], line)
         if "ERROR:" in line and not EXPECTED.search(line):

@@ -56,7 +56,7 @@ def _restore(environment: Mapping[str, str], store: Store, desired: str) -> None
     await_server(environment, host)
     if desired == dump_restore.LATEST:
         desired = str(dump_owners.Dumps.read(store, dump_owners.cluster_of(environment)).latest() or desired)
-    dump_restore.restore(store, desired, host)
+    dump_restore.restore(store, desired, host, is_copy=cluster != environment["SCOPE"])
 
 
 def _dump(environment: Mapping[str, str], store: Store, timestamp: int) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import uuid
 from collections.abc import Iterator
 from functools import partial
@@ -14,6 +15,7 @@ import pytest
 from pgarchive.errors import Unavailable
 from pgarchive.store import open_store
 from pgherd_instance.jobs.dumps import dump_files, dump_restore
+from pgjobs.remote_access import DisabledAccess, read_record
 from tests.pgarchive.databases import Database, source
 from tests.support.servers.postgresql_server import binaries
 from tests.support.stores.object_stores import Servers
@@ -99,6 +101,9 @@ def test_a_restored_subscription_does_not_own_the_slot_of_the_original(
     for name in ("dumped", "existing"):
         connection.execute(f"ALTER SUBSCRIPTION {name} SET (slot_name = NONE); DROP SUBSCRIPTION {name}")
     assert found == [("dumped", False, None), ("existing", False, "existing")]
+    with psycopg.connect(host=host, dbname="postgres") as session:
+        ((record,),) = session.execute("SHOW pgherd.disabled_subscriptions")
+    assert {"database": "postgres", "name": "dumped", "slot": "dumped"} in json.loads(record)
 
 
 def test_only_restored_foreign_tables_are_disabled(
@@ -122,3 +127,68 @@ def test_only_restored_foreign_tables_are_disabled(
             found += session.execute("SELECT fdwhandler::regproc::text FROM pg_foreign_data_wrapper").fetchall()
         connection.execute(f"DROP DATABASE {name}")
     assert found == [("-",), ("postgres_fdw_handler",)]
+
+
+REACHING = """
+CREATE EXTENSION dblink;
+CREATE EXTENSION postgres_fdw;
+CREATE SERVER billing FOREIGN DATA WRAPPER postgres_fdw OPTIONS (host '{host}', dbname 'billing');
+CREATE USER MAPPING FOR PUBLIC SERVER billing OPTIONS (user 'postgres');
+CREATE FOREIGN TABLE calls (n bigint) SERVER billing;
+CREATE MATERIALIZED VIEW by_table AS TABLE calls;
+CREATE MATERIALIZED VIEW by_view AS TABLE by_table;
+CREATE MATERIALIZED VIEW by_link AS SELECT * FROM dblink('billing', 'TABLE calls') AS one (n bigint);
+CREATE MATERIALIZED VIEW of_its_own AS SELECT 1 AS n;
+CREATE FUNCTION linked() RETURNS text BEGIN ATOMIC SELECT dblink_exec('billing', 'TABLE calls'); SELECT 'it'; END;
+CREATE TABLE audit (tag text);
+CREATE FUNCTION audit() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO public.audit VALUES (tg_tag); END';
+CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION audit();
+ALTER DATABASE shop SET default_transaction_read_only = on"""
+
+
+@pytest.mark.parametrize("form", ["sql", "databases"])
+def test_a_copy_reaches_no_server_of_its_source_while_it_is_loaded(
+    server: tuple[Database, Connection],
+    form: str,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    """The copy's manifest has created the database and the extension. Each read of ``calls`` counts."""
+    database, connection = server
+    monkeypatch.setenv("PATH", str(binaries(database.major) / "bin"), prepend=":")
+    monkeypatch.setenv("PGUSER", "postgres")
+    host, store = str(database.folder), open_store({"WALG_FILE_PREFIX": str(tmp_path)})
+
+    def create(name: str, script: str) -> None:
+        connection.execute(f"DROP DATABASE IF EXISTS {name} (FORCE)")
+        connection.execute(f"CREATE DATABASE {name}")
+        with psycopg.connect(host=host, dbname=name) as session:
+            session.execute(script.format(host=host))
+
+    def ask(name: str, query: str) -> Any:
+        with psycopg.connect(host=host, dbname=name) as session:
+            return session.execute(query).fetchall()[0][0]
+
+    counter = "CREATE SEQUENCE counter; CREATE VIEW calls AS SELECT nextval('public.counter') AS n"
+    create("billing", counter)
+    create("shop", REACHING)
+    connection.execute("DROP DATABASE billing (FORCE)")
+    dump = dump_files.whole if form == "sql" else partial(dump_files.by_database, jobs=1)
+    dump_files.describe(store, TARGET_TIME, host, dump(host, store, TARGET_TIME))
+    create("billing", counter)
+    create("shop", "CREATE EXTENSION postgres_fdw")
+    try:
+        dump_restore.restore(store, "latest", host, is_copy=True)
+        assert not ask("billing", "SELECT is_called FROM counter")
+        assert ask("shop", "SELECT array_agg(matviewname::text) FROM pg_matviews WHERE ispopulated") == ["of_its_own"]
+        assert ask("shop", "SELECT count(*) FROM audit") == 0
+        assert ask("shop", "SHOW default_transaction_read_only") == "on"
+        record = read_record(ask("postgres", "SHOW pgherd.disabled_remote_access"))
+        assert record["shop"] == DisabledAccess({"postgres_fdw": "public.postgres_fdw_handler"}, has_dblink=True)
+        for view in ("by_table", "by_view", "by_link"):
+            assert f"materialized view public.{view} in database shop is empty" in caplog.text
+    finally:
+        for name in ("shop", "billing"):
+            connection.execute(f"DROP DATABASE {name} (FORCE)")
+        connection.execute("ALTER DATABASE postgres RESET pgherd.disabled_remote_access")
