@@ -109,7 +109,8 @@ def error_message(message: str, state: str, context: str) -> str:
     These statements have no row values. One can only come from a row that is invalid, or from a user's function.
     """
     is_setting = state == _INVALID_PARAMETER and not context and bool(_SETTING.match(message))
-    if (state.startswith("22") and not is_setting) or not (_is_from_server(context) or context.startswith(_OWN_BLOCK)):
+    is_invalid = (state.startswith("22") and not is_setting) or (state == _SYNTAX_ERROR and ': "' in message)
+    if is_invalid or not (_is_from_server(context) or context.startswith(_OWN_BLOCK)):
         return str(masked({"message": message, "state_code": state, "context": context})["message"])
     return message
 

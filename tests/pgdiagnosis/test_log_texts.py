@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pgdiagnosis.log_texts import client_errors, masked, masked_lines
+from pgdiagnosis.log_texts import client_errors, error_message, masked, masked_lines
 
 SESSION = {"pid": 7, "user": "app", "backend_type": "client backend"}
 WAITS = (
@@ -74,6 +74,11 @@ def test_a_mixed_log_keeps_the_lines_of_other_programs() -> None:
     german, russian = "10:00 [7] FEHLER:  ", "10:00 [7] ОШИБКА:  "
     lines = ["\tZelda'", patroni, f"{german}»Zelda«", "\tZelda", f"{russian}4111", '{"timestamp":"Zel']
     assert masked_lines(lines) == ["\t[withheld]", patroni, f"{german}[withheld]", f"{russian}[withheld]", "[withheld]"]
+
+
+def test_a_syntax_error_can_quote_a_row() -> None:
+    assert "Zelda" not in error_message('syntax error in tsquery: "Zelda 4111"', "42601", "")
+    assert error_message('syntax error at or near "STORED"', "42601", "") == 'syntax error at or near "STORED"'
 
 
 def test_a_restore_logs_its_errors_without_their_rows() -> None:

@@ -89,7 +89,8 @@ def compared(transfer: Transfer) -> list[ComparedTable]:
                 if result is None:
                     results.append(ComparedTable(link.source.name, table.name))
                 else:
-                    results.append(ComparedTable(link.source.name, table.name, result.rows, result.difference))
+                    difference = result.difference + result.keys  # only the user's terminal shows it
+                    results.append(ComparedTable(link.source.name, table.name, result.rows, difference))
     return results
 
 

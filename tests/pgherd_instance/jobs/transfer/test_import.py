@@ -159,7 +159,9 @@ def test_fixes_are_worded_for_the_service(local: Server, directory: Path, role: 
 
 
 @pytest.mark.long
-def test_a_difference_is_reported_and_repaired(service: Server, local: Server, directory: Path) -> None:
+def test_a_difference_is_reported_and_repaired(
+    service: Server, local: Server, directory: Path, caplog: pytest.LogCaptureFixture
+) -> None:
     shop = new_shop(service, "CREATE TABLE still (id int PRIMARY KEY); INSERT INTO still VALUES (1), (250000)")
     move = Move.of(local, service, directory, shop)
     with Shop(shop, service) as client:
@@ -173,6 +175,8 @@ def test_a_difference_is_reported_and_repaired(service: Server, local: Server, d
         }
         move.reach("ready")
     assert run(local, shop, "SELECT count(*) FROM still") == [(2,)]
+    assert "public.still differs: 2 rows at the source, 1 at the target" in caplog.text
+    assert "299999" not in f"{caplog.text}{move.reports}"
     move.reach("cancelled", stage="end")
 
 

@@ -13,7 +13,7 @@ import contextlib
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import LiteralString
 
@@ -54,10 +54,14 @@ MAX_SHOWN = 3
 
 @dataclass(frozen=True)
 class Result:
-    """The outcome of one table's comparison. ``difference`` is empty if the sides are equal."""
+    """The outcome of one table's comparison. ``difference`` is empty if the sides are equal.
+
+    ``keys`` continues its sentence with the ranges that differ. These are row values, so no log or status gets them.
+    """
 
     rows: int
     difference: str
+    keys: str = field(repr=False)
 
 
 def timeline(target: Database) -> str:
@@ -90,7 +94,7 @@ def run(link: Link, table: Table, *, is_fenced: bool = False, max_rate: int = 0)
         width = _width(source, table)
         with ThreadPoolExecutor(2) as pool:
             old, new = pool.map(partial(_checksums, table, width), (source, target), (pauses, sql.SQL("")))
-    result = Result(sum(count for count, _ in old.values()), _difference(table, width, old, new))
+    result = Result(sum(count for count, _ in old.values()), *_difference(table, width, old, new))
     link.target.state.proofs.set(table.name, None if result.difference else proof)
     return result
 
@@ -207,18 +211,20 @@ def _checksums(table: Table, width: int, side: Database, pauses: sql.Composable)
     return {number: (count, checksum) for number, count, checksum in rows}
 
 
-def _difference(table: Table, width: int, old: dict[int, tuple[int, int]], new: dict[int, tuple[int, int]]) -> str:
+def _difference(
+    table: Table, width: int, old: dict[int, tuple[int, int]], new: dict[int, tuple[int, int]]
+) -> tuple[str, str]:
     differing = sorted(number for number in old.keys() | new.keys() if old.get(number) != new.get(number))
     if not differing:
-        return ""
+        return "", ""
     counts = [sum(count for count, _ in side.values()) for side in (old, new)]
-    text = f"{counts[0]} rows at the source, {counts[1]} at the target"
+    text = f"{counts[0]} rows at the source, {counts[1]} at the target; the checksums differ"
     if table.key is None:
-        return f"{text}; the checksums differ"
+        return text, ""
     # Division rounds toward zero.
     bounds = [
         ((n - 1) * width + 1 if n <= 0 else n * width, n * width if n < 0 else (n + 1) * width - 1) for n in differing
     ]
     ranges = ", ".join(f"{low} to {high}" for low, high in bounds[:MAX_SHOWN])
     more = f" and {len(bounds) - MAX_SHOWN} more ranges" if len(bounds) > MAX_SHOWN else ""
-    return f"{text}; the checksums differ for {table.key} {ranges}{more}"
+    return text, f" for {table.key} {ranges}{more}"

@@ -6,6 +6,7 @@ repeat.
 
 from __future__ import annotations
 
+import re
 import subprocess
 import time
 from collections.abc import Sequence
@@ -16,6 +17,7 @@ from typing import Protocol
 import psycopg
 from psycopg import sql
 
+from pgdiagnosis import log_texts
 from pgherd_instance.jobs.transfer.rows import consumers
 from pgherd_instance.jobs.transfer.schema import remedies
 from pgherd_instance.jobs.transfer.schema.remedies import AS_REPLICA
@@ -27,6 +29,7 @@ from pgherd_instance.replication import sequences
 from pgherd_instance.system.errors import InstanceError
 
 JOBS = 4
+SERVER_ERROR = re.compile(r"^(?:ERROR|FATAL):  (\w{5}): (.*)", re.MULTILINE)
 CHUNK = 2**20
 MAX_BYTES_IN_PAUSE = 256 * 2**20
 """Bytes that may be copied while writes are stopped, unless the user chose the dump method."""
@@ -161,7 +164,7 @@ def _stream(link: Link, table: Table, into: sql.Identifier, reading: Reading) ->
     columns = sql.SQL("({})").format(table.column_list) if table.columns else sql.SQL("")
     write = sql.SQL("COPY {} {} FROM STDIN (ENCODING {})").format(into, columns, encoding)
     # psql delivers large blocks. The driver would deliver one row at a time, which is several times slower.
-    command = [str(source.programs / "psql"), "-XqAt", "-v", "ON_ERROR_STOP=1", "-c", SETTINGS]
+    command = [str(source.programs / "psql"), "-XqAt", "-vON_ERROR_STOP=1", "-vVERBOSITY=verbose", "-c", SETTINGS]
     if reading.snapshot:
         begin = sql.SQL("BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT {}").format(reading.snapshot)
         command += ["-c", begin.as_string()]
@@ -174,9 +177,17 @@ def _stream(link: Link, table: Table, into: sql.Identifier, reading: Reading) ->
                 copy.write(block)
                 if reading.max_rate:
                     time.sleep(len(block) / reading.max_rate)
-            reason = psql.stderr.read().decode(errors="replace").partition("\n")[0]
+            messages = psql.stderr.read().decode(errors="replace")
             if psql.wait():
-                raise InstanceError(f"cannot read the table {table.name} of {link.source}: {reason}")
+                raise InstanceError(f"cannot read the table {table.name} of {link.source}: {_reason(messages)}")
+
+
+def _reason(messages: str) -> str:
+    """Return the error in the verbose output of psql, without row values."""
+    if not (error := SERVER_ERROR.search(messages)):
+        return log_texts.masked_lines([messages.partition("\n")[0]])[0]
+    context = messages[error.end() :].partition("\nCONTEXT:  ")[2]
+    return log_texts.error_message(error[2], error[1], context)
 
 
 def copy_sequences(link: Link) -> None:

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from pgherd_instance.jobs.transfer.follow import follower
-from pgherd_instance.jobs.transfer.servers import failures
+from pgherd_instance.jobs.transfer.rows import direct
+from pgherd_instance.jobs.transfer.servers import failures, tables
 from pgherd_instance.jobs.transfer.worker.loop import Worker
+from pgherd_instance.system.errors import InstanceError
 from tests.pgherd_instance.jobs.transfer.outcomes import accept_differences
 from tests.pgherd_instance.jobs.transfer.servers import Move, cluster, new_shop, run
 from tests.support.host.addresses import free_port
@@ -122,3 +125,16 @@ def test_an_unreachable_server_blocks_only_after_a_while(service: Server, local:
         reports = [worker.round() for _ in range(failures.TRANSIENT_REPEATS)]
     assert [report.phase for report in reports] == ["interrupted"] * (len(reports) - 1) + ["blocked"]
     assert "Connection refused. To fix: make the server reachable" in reports[-1].message
+
+
+def test_an_error_in_reading_a_table_has_no_row_value(service: Server, local: Server, directory: Path) -> None:
+    """The condition of an extension's table is the only expression that the copy evaluates."""
+    shop = new_shop(service, "CREATE TABLE cards (number text); INSERT INTO cards VALUES ('Zelda')")
+    run(local, "postgres", f"CREATE DATABASE {shop}")
+    run(local, shop, "CREATE TABLE cards (number text)")
+    (link,) = Move.of(local, service, directory, shop).transfer().links()
+    with contextlib.closing(link):
+        (cards,) = (table for table in tables.read(link.source) if table.name == "public.cards")
+        with pytest.raises(InstanceError, match="invalid input syntax for type integer") as raised:
+            direct.try_table(link, replace(cards, condition="WHERE number::int > 0"), direct.Reading())
+    assert "Zelda" not in str(raised.value)
