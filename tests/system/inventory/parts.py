@@ -239,7 +239,8 @@ _PARTS = (
         CREATE OPERATOR = (FUNCTION = same, LEFTARG = code, RIGHTARG = code);
         CREATE OPERATOR CLASS codes DEFAULT FOR TYPE code USING hash AS OPERATOR 1 =, FUNCTION 1 hash(code);
         CREATE ACCESS METHOD inv_internals TYPE TABLE HANDLER heap_tableam_handler;
-        CREATE LANGUAGE inv_internals HANDLER plpgsql_call_handler;
+        CREATE FUNCTION handler() RETURNS language_handler LANGUAGE c AS '$libdir/plpgsql', 'plpgsql_call_handler';
+        CREATE LANGUAGE inv_internals HANDLER handler;
         CREATE TRANSFORM FOR code LANGUAGE inv_internals (FROM SQL WITH FUNCTION prsd_lextype(internal));
         CREATE CONVERSION latin FOR 'LATIN1' TO 'UTF8' FROM iso8859_1_to_utf8;
         CREATE TEXT SEARCH PARSER parser
