@@ -46,7 +46,10 @@ LINES, LAST_LINES = 100, 10
 RESTORED = re.compile(r" pgherd_instance\.dump_restore: (\d+) is restored(?:: (.*))?")
 EMPTY_VIEW = re.compile(r" pgherd_instance\.dump_restore: (materialized view .*)")
 PROGRESS = re.compile(r" progress: (.*)")
-NOT_RESTORED = "materialized views are refreshed, and stay empty if they read foreign tables or dblink"
+NOT_RESTORED = (
+    "a dump has no replication origins, no positions of subscriptions, and no database that allows no connections. "
+    "Materialized views are refreshed, and stay empty if they read foreign tables or dblink"
+)
 
 
 @dataclass(frozen=True)

@@ -44,7 +44,7 @@ class DumpArguments(Struct, frozen=True, kw_only=True):
 
 
 class DumpNotes(Struct, frozen=True, kw_only=True):
-    """The first answer of ``dump``: what ``pgherd load`` cannot do with this file. Release 0.3.0 sends none."""
+    """The first answer of ``dump``: what it lacks, and what ``pgherd load`` cannot do. Release 0.3.0 sends none."""
 
     extensions: tuple[str, ...] = ()
     """Those that must exist in the target."""
@@ -53,6 +53,10 @@ class DumpNotes(Struct, frozen=True, kw_only=True):
     for_superuser: tuple[str, ...] = ()
     """The content that only a superuser can load."""
     has_owners: bool = False
+    omitted: tuple[str, ...] = ()
+    """The kinds of objects that the database has, and the dump lacks."""
+    skipped: tuple[str, ...] = ()
+    """The kinds of objects in the dump that ``pgherd load`` skips."""
 
     def has_data_of(self, extension: str) -> bool:
         return data_of(extension) in self.for_superuser

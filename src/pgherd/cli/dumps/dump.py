@@ -48,6 +48,8 @@ async def dump(invocation: Invocation, name: str, file: str, arguments: DumpArgu
             pod = PODS.at(session.namespace, await primary(session, name, await read_members(session, name)))
             async with conversation(session.kube, pod) as stream:
                 notes = await dumps.begin_dump(stream, arguments)
+                for line in what_is_lost(arguments, notes):
+                    output.note(line)
                 async for piece in dumps.dump(stream):
                     await asyncio.to_thread(_write, opened, piece)
                     meter.update(len(piece))
@@ -55,6 +57,20 @@ async def dump(invocation: Invocation, name: str, file: str, arguments: DumpArgu
     output.note(f"dumped {arguments.database}{place}: {readable(meter.size)} in {meter.elapsed}")
     for line in way_to_load(name, file, arguments, notes):
         output.note(line, style="yellow")
+
+
+def what_is_lost(arguments: DumpArguments, notes: DumpNotes) -> Iterator[str]:
+    """Yield the lines that say what a database will lack if it is loaded from this dump."""
+    omitted = [
+        "roles",
+        "the database's settings",
+        *notes.omitted,
+        *([] if arguments.owners else ["owners (without --owners)"]),
+        *([] if arguments.grants else ["privileges (without --grants)"]),
+    ]
+    yield f"the dump omits {', '.join(omitted)}"
+    if notes.skipped and not notes.for_superuser:
+        yield f"pgherd load skips its {', '.join(notes.skipped)}"
 
 
 def way_to_load(name: str, file: str, arguments: DumpArguments, notes: DumpNotes) -> Iterator[str]:

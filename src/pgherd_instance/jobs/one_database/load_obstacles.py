@@ -49,13 +49,31 @@ WHERE NOT lanpltrusted AND o.oid >= 16384 AND prokind <> 'a' AND {_IS_OWN}
 _WRAPPERS = f"""
 SELECT DISTINCT fdwname::text FROM pg_foreign_server o JOIN pg_foreign_data_wrapper w ON w.oid = srvfdw
 WHERE srvname <> 'pglog' AND {_IS_OWN} ORDER BY 1"""  # noqa: S608
+_HERE = "(SELECT oid FROM pg_database WHERE datname = current_database())"
+_OMITTED = f"""
+SELECT 'publications' FROM pg_publication WHERE pubname !~ '^pgherd_'
+UNION SELECT 'subscriptions' FROM pg_subscription WHERE subdbid = {_HERE} AND subname !~ '^pgherd_'
+UNION SELECT 'replication slots' FROM pg_replication_slots WHERE datoid = {_HERE} AND slot_name !~ '^pgherd_'
+UNION SELECT 'the rows of materialized views (a load refreshes them)' FROM pg_matviews WHERE ispopulated
+UNION SELECT 'tablespaces' FROM pg_class WHERE reltablespace <> 0 AND NOT relisshared ORDER BY 1"""  # noqa: S608
+_SKIPPED = f"""
+SELECT 'event triggers' FROM pg_event_trigger o WHERE evtname !~ '^pgherd_' AND {_IS_OWN}
+UNION SELECT 'security labels' FROM pg_seclabel
+UNION SELECT 'privileges on the functions of PostgreSQL' FROM pg_proc o
+  LEFT JOIN pg_init_privs ON (classoid, objoid) = (o.tableoid, o.oid)
+WHERE %(grants)s AND o.oid < 16384 AND proacl IS DISTINCT FROM initprivs ORDER BY 1"""  # noqa: S608
 
 
 def of_database(
     session: Connection, arguments: DumpArguments, omitted_schemas: Collection[str], omitted_extensions: Collection[str]
 ) -> DumpNotes:
     """Return the notes on a dump of the whole database. The schemas' names are quoted."""
-    values = {"spared": [*extensions.HARMLESS, *omitted_extensions], "omitted": list(omitted_schemas), "tables": None}
+    values: dict[str, object] = {
+        "spared": [*extensions.HARMLESS, *omitted_extensions],
+        "omitted": list(omitted_schemas),
+        "tables": None,
+    }
+    values |= {"grants": arguments.grants}
 
     def names(query: str) -> Iterator[str]:
         return (name for (name,) in session.execute(query.encode(), values))
@@ -71,7 +89,12 @@ def of_database(
     statements = session.execute(_PREPARATION, [[*missing, *extensions.HARMLESS]]) if missing else ()
     preparation = "; ".join(statement for (statement,) in statements)
     return DumpNotes(
-        extensions=missing, preparation=preparation, for_superuser=for_superuser, has_owners=arguments.owners
+        extensions=missing,
+        preparation=preparation,
+        for_superuser=for_superuser,
+        has_owners=arguments.owners,
+        omitted=tuple(names(_OMITTED)),
+        skipped=tuple(names(_SKIPPED)),
     )
 
 

@@ -261,7 +261,8 @@ def test_a_dump_names_what_a_load_cannot_do(shop):
         return dump.with_notes(shop.server, DumpArguments(database="shop", **options))[0]
 
     shop.load(FOREIGN.encode() + MORE)
-    assert notes() == dump.with_notes(shop.server, DumpArguments(database="postgres"))[0] == DumpNotes()
+    assert dump.with_notes(shop.server, DumpArguments(database="postgres"))[0] == DumpNotes()
+    assert notes() == DumpNotes(omitted=("the rows of materialized views (a load refreshes them)",))
     shop.ask('CREATE EXTENSION postgres_fdw SCHEMA "Sales"')
     assert notes().extensions == ("postgres_fdw",)
     assert 'AUTHORIZATION app; CREATE EXTENSION IF NOT EXISTS postgres_fdw SCHEMA "Sales"' in notes().preparation

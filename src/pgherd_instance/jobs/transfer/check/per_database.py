@@ -12,7 +12,7 @@ from pgdiagnosis.units import counted
 from pgherd_instance.jobs.transfer.check import other_transfers
 from pgherd_instance.jobs.transfer.properties.new_database import LOCALE
 from pgherd_instance.jobs.transfer.rows import direct
-from pgherd_instance.jobs.transfer.schema import triggers
+from pgherd_instance.jobs.transfer.schema import triggers, views
 from pgherd_instance.jobs.transfer.servers import left_out, services, tables
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 from pgherd_instance.jobs.transfer.servers.tables import Table
@@ -103,6 +103,8 @@ def of_source(request: TransferRequest, source: Database) -> Iterator[ObstacleOr
         )
     for (name,) in source.run(CONSUMERS, PREFIX).fetchall():
         yield f"the replication slot {name} is not moved; its consumer needs a new one"
+    if count := sum(is_materialized for _, is_materialized, *_ in tables.moved(source, views.VIEWS)):
+        yield f"the switch refreshes {counted(count, 'materialized view')} of {source.name} from their tables"
     if request.replicates:
         yield from _of_unreplicated(source, found, sizes)
         yield from _of_misleading_indexes(request, source, found)

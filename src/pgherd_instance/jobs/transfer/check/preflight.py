@@ -45,6 +45,8 @@ FROM pg_roles WHERE rolname = current_user
 OTHER_SLOTS = (
     "SELECT slot_name::text FROM pg_replication_slots WHERE strpos(slot_name, %s) <> 1 AND slot_name !~ '_sync_'"
 )
+ORIGINS = "SELECT roname FROM pg_replication_origin WHERE roname !~ '^pg_[0-9]' ORDER BY 1"
+"""Those of subscriptions are named with them."""
 OTHER_SENDERS = """
 SELECT count(*) FROM pg_stat_replication WHERE NOT EXISTS (
   SELECT FROM pg_replication_slots WHERE active_pid = pid AND (strpos(slot_name, %s) = 1 OR slot_name ~ '_sync_'))
@@ -170,6 +172,9 @@ def _of_repetitions(names: Iterable[tuple[str, str]]) -> Iterator[ObstacleOrNote
 
 def of_source(request: TransferRequest, source: ServerFacts, databases: Sequence[Database]) -> Iterator[ObstacleOrNote]:
     """Yield the obstacles and notes about the source as a whole."""
+    with contextlib.suppress(psycopg.errors.InsufficientPrivilege):  # a service may hide them
+        for (name,) in source.server.rows(ORIGINS):
+            yield f"the replication origin {name} is not moved; its client must create it again, with its position"
     names = [database.name for database in databases]
     if request.replicates:
         yield from _of_publisher(source, len(databases))

@@ -26,7 +26,7 @@ DERIVED = frozenset({
 PHYSICAL = re.compile(
     # Storage and statistics, and summaries of other catalogs.
     r"rel(pages|tuples|all\w+|natts|checks|has(?!oids)\w+|ispopulated|type|toastrelid)|typ(array|default|ndims)"
-    r"|att(cacheoff|hasmissing|ndims|len|byval|align)|ind(checkxmin|isready|islive|collation)|stxkind"
+    r"|att(cacheoff|hasmissing|ndims|len|byval|align)|ind(checkxmin|isready|islive|collation)|stxkind|partdefid"
     # A restore computes them from the order of its statements.
     r"|(att|con)(islocal|inhcount)|con(noinherit|parentid)|tgparentid|adnum"
     # They have another form in each version of PostgreSQL, its libraries or the extension.

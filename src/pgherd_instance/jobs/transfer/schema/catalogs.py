@@ -36,7 +36,9 @@ BY_RELATION = {
     "pg_sequence": "seqrelid",
     "pg_statistic_ext": "stxrelid",
 }
-WHOLE = "pg_extension pg_default_acl pg_ts_config_map pg_cast pg_foreign_server pg_foreign_table"
+WHOLE = """pg_extension pg_default_acl pg_cast pg_foreign_data_wrapper pg_foreign_server pg_foreign_table pg_language
+pg_transform pg_conversion pg_am pg_opclass pg_opfamily pg_amop pg_amproc pg_ts_config pg_ts_config_map pg_ts_dict
+pg_ts_parser pg_ts_template"""
 ROWS = (
     *(f"{name} WHERE {column} IN {SCHEMAS}" for name, column in BY_SCHEMA.items()),
     *(f"{name} WHERE {column} IN {RELATIONS}" for name, column in BY_RELATION.items()),

@@ -16,6 +16,7 @@ pytestmark = pytest.mark.long
 
 BEFORE = """
 CREATE TYPE mood AS ENUM ('sad');
+CREATE TEXT SEARCH DICTIONARY words (TEMPLATE = simple);
 CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1';
 CREATE TABLE still (id int PRIMARY KEY, n int DEFAULT one()); INSERT INTO still VALUES (1);
 CREATE INDEX of_still ON still (n); COMMENT ON TABLE still IS 'old'; GRANT SELECT, DELETE ON still TO master;
@@ -38,6 +39,7 @@ CHANGES = {
         "COMMENT ON TABLE still IS NULL; REVOKE DELETE ON still FROM master; ALTER VIEW seen RENAME TO unseen",
         set(),
     ),
+    "dictionary": ("ALTER TEXT SEARCH DICTIONARY words (STOPWORDS = english)", set()),
     "add column": ("ALTER TABLE things ADD m int DEFAULT 2; INSERT INTO things (m) VALUES (3)", THINGS),
     "rename column": (
         "INSERT INTO things (last) VALUES (1); ALTER TABLE things RENAME last TO other; UPDATE things SET other = 2",
