@@ -14,6 +14,7 @@ from pgherd.facts.pods import Pod
 
 PROMOTED_WITHIN = timedelta(seconds=30)
 """Time for which a restarted server may run as a replica before Patroni promotes it."""
+_UNKNOWN_RECORD = re.compile(r"resource manager with ID \d+ not registered")
 _NO_LIBRARY = re.compile(r'could not access file "([^"]+)"')
 _NO_LOCALE = re.compile(r'invalid locale name "([^"]+)"')
 
@@ -95,7 +96,7 @@ def _missing_volume(observed: Observed, instance: Instance) -> str:
 
 
 def _with_fix(observed: Observed, error: str) -> str:
-    """Add the field if the error quotes a value of the manifest."""
+    """Add the field if the error comes from the manifest."""
     if not isinstance(observed.manifest, Postgresql):
         return error
     spec = observed.manifest.spec
@@ -103,6 +104,8 @@ def _with_fix(observed: Observed, error: str) -> str:
     if (library := _NO_LIBRARY.search(error)) and library[1] in re.split(r'[\s,"]+', preloaded):
         field = "spec.postgresql.parameters.shared_preload_libraries"
         return f"{error}. To fix: correct or remove {library[1]} in {field}, or use an image that has it"
+    if _UNKNOWN_RECORD.search(error):
+        return f"{error}. To fix: preload the extension that wrote this WAL, with spec.extensions.preload"
     if (locale := _NO_LOCALE.search(error)) and spec.patroni is not None:
         for option, value in (spec.patroni.initdb or {}).items():
             if value == locale[1]:

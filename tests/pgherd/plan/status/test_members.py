@@ -81,6 +81,11 @@ def test_the_reason_why_postgresql_does_not_start_is_in_both_conditions() -> Non
     assert conditions(down, previous="Creating")["Degraded"].startswith("True MembersUnhealthy: ")
 
 
+def test_wal_of_an_extension_that_is_not_preloaded_names_the_field() -> None:
+    down = REPLICA.but(state="start failed", tags={"start_failed": "resource manager with ID 137 not registered"})
+    assert conditions(down)["Ready"].endswith("the extension that wrote this WAL, with spec.extensions.preload")
+
+
 def test_a_crash_looping_container_is_reported_with_the_reason() -> None:
     ended = f"PostgreSQL does not start: {NO_LIBRARY}"
     crashing = CRASHING.but(ended=ended)
