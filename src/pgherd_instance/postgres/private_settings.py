@@ -126,7 +126,7 @@ class Libraries:
 
     def choices(self, programs: Path) -> list[list[str]]:
         """Return the lists to try, the most complete first. A broken library that is unused must not stop a restore."""
-        lists = ([*self.of_data, *self.of_cluster], self.of_cluster, self.of_data, [])
+        lists = ((*self.of_data, *self.of_cluster), self.of_cluster, self.of_data, ())
         return [list(names) for names in dict.fromkeys(tuple(installed(programs, *one)) for one in lists)]
 
     def lacking(self, programs: Path) -> list[str]:

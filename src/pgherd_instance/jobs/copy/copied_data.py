@@ -102,13 +102,11 @@ class Copy:
 
         Only :meth:`move_into_place` may follow: another private server would discard WAL. Raises InstanceError.
         """
-        data = self.layout.data
+        data, settings = self.layout.data, {**settings, **restored_data.SETTINGS, **KEEP_WAL}
         place_wal(data)
         with (
             contextlib.nullcontext() if is_source_gone else _apart_from_source(data) as log,
-            recovered(
-                data, self._programs(self.target), {**settings, **KEEP_WAL}, environment, log, self.check
-            ) as socket,
+            recovered(data, self._programs(self.target), settings, environment, log, self.check) as socket,
         ):
             # The publishers of subscriptions do not send the lost commits again.
             login = restored_data.login(socket, self.layout.superuser.name)

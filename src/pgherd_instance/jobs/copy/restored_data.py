@@ -25,11 +25,14 @@ from pgjobs.sort_order import CHECK_FIRST
 
 logger = logging.getLogger(__name__)
 
+SETTINGS = {"synchronous_standby_names": "", "timescaledb.disable_load": "on"}
+"""Parameters of the server for :func:`prepare`. If the image lacked the data's version of TimescaleDB, each statement
+would fail. The user can update that version only after the restore."""
+
 
 def prepare_stopped(layout: InstanceLayout, data: Path, *, replaces_source: bool = False) -> None:
     """Start ``data`` for :func:`prepare`."""
-    programs, settings = layout.bin_dir(major_of(data)), {"synchronous_standby_names": ""}
-    with private_server(data, programs, settings, layout.environment()) as socket:
+    with private_server(data, layout.bin_dir(major_of(data)), SETTINGS, layout.environment()) as socket:
         prepare(login(socket, layout.superuser.name), data, replaces_source=replaces_source)
 
 
