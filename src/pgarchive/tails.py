@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from itertools import takewhile
 
 from pgarchive.codec import Codec, split_name
 from pgarchive.errors import Damaged, Missing, Refused
@@ -58,6 +59,11 @@ def listed(store: Store, since: str = "") -> Iterator[Piece]:
             if name := _NAME.fullmatch(plain):
                 numbers = (int(name[2]), int(name[3]), int(name[4], 16), int(name[5], 16))
                 yield Piece(name[1], *numbers, suffix=stored.name.removeprefix(plain))
+
+
+def of_segment(store: Store, segment: str) -> Iterator[Piece]:
+    """Yield the pieces of one segment. Raises Unavailable."""
+    return takewhile(lambda piece: piece.segment == segment, listed(store, segment))
 
 
 def joined(pieces: Iterable[Piece]) -> Mapping[str, Sequence[Piece]]:

@@ -17,6 +17,7 @@ from hypothesis import strategies as st
 from pgarchive import backup, recovery, removal, restore, retention, tails, target_search
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.archiver.archived_until import archived_until
+from pgarchive.archiver.disk import BACKUP_REQUEST, Volume
 from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.service import Service
 from pgarchive.archiver.tail_sender import TailSender
@@ -177,6 +178,17 @@ def test_restarts_and_promotions_do_not_move_the_end_of_the_archive(idle, tmp_pa
     (data / "standby.signal").touch()
     Service.of(data, variables).check()
     assert end_without_a_store() == end
+
+
+def test_the_archive_ends_before_discarded_wal_until_a_backup_closes_the_gap(idle):
+    data, archive, file = idle
+    send(sender := TailSender(data, archive.wal, AT_ONCE), data)
+    end = pytest.approx(archived_until(data), abs=1e-5)
+    Volume(data, may_give_up=True).give_up(file.name, "the store is slow")
+    sender.step()
+    assert archived_until(data) == end
+    (data.parent / "archiver" / BACKUP_REQUEST).unlink()
+    send(sender, data)
 
 
 def test_a_half_written_record_is_no_target_and_a_damaged_piece_is_named(idle):

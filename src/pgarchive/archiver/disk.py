@@ -29,6 +29,7 @@ FULL = 0.95
 REFUSED_SHARE, REFUSED_FULL = 0.1, 0.8
 """Fractions of the volume: the most that refused WAL may take, and the use at which it is discarded."""
 BACKUP_REQUEST = "backup-wanted"
+_GIVEN_UP = "was given up"
 
 
 @dataclass(frozen=True)
@@ -67,12 +68,21 @@ class Volume:
 
     def give_up(self, name: str, reason: object) -> None:
         """Record durably that this file is acknowledged without being archived, and request a base backup."""
-        request_backup(self.data, f"{name} was given up, because the volume is nearly full: {reason}")
+        request_backup(self.data, f"{name} {_GIVEN_UP}, because the volume is nearly full: {reason}")
 
     def give_up_refused(self, name: str) -> None:
         """Like ``give_up``. A conflict can last for months, so only its first file is recorded."""
         if not (self.data.parent / STATE_DIRECTORY / BACKUP_REQUEST).exists():
-            request_backup(self.data, f"WAL from {name} on was given up, because the archive is another cluster's")
+            request_backup(self.data, f"WAL from {name} on {_GIVEN_UP}, because the archive is another cluster's")
+
+
+def has_given_up(data: Path) -> bool:
+    """True if WAL was discarded since the last base backup. Raises OSError."""
+    try:
+        with (data.parent / STATE_DIRECTORY / BACKUP_REQUEST).open() as reasons:
+            return any(_GIVEN_UP in reason for reason in reasons)
+    except FileNotFoundError:
+        return False
 
 
 def request_backup(data: Path, reason: str) -> None:

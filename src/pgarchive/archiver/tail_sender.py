@@ -11,15 +11,16 @@ from __future__ import annotations
 import logging
 import os
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO, NoReturn
 
 from google_crc32c import extend as crc32c
 
-from pgarchive import numbers
+from pgarchive import numbers, tails
 from pgarchive.archiver.archived_until import last_known_end, note_archived_until
+from pgarchive.archiver.disk import has_given_up
 from pgarchive.archiver.tail_cleaner import TailCleaner
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError, ConfigurationError, Postponed
@@ -72,6 +73,17 @@ class Series:
         ended, self._sent = self._sent.piece.segment, None
         return ended
 
+    def end_if_lost(self) -> bool:
+        """End the series and return True if the store lacks one of its pieces. Raises Unavailable."""
+        if self._sent is None:
+            return False
+        last = self._sent.piece
+        own = (piece for piece in tails.of_segment(self._archive.store, last.segment) if piece.series == last.series)
+        if any(piece.time == last.time for piece in tails.joined(own).get(last.segment, ())):
+            return False
+        self._sent = None
+        return True
+
     def is_sent(self, file: BinaryIO, segment: Segment) -> bool:
         if self._sent is None:
             return False
@@ -103,12 +115,10 @@ class Series:
 
 
 class TailSender:
-    """Call :meth:`run`, or :meth:`step` every second, from one thread. ``on_sent`` gets each stored piece."""
+    """Call :meth:`run`, or :meth:`step` every second, from one thread."""
 
-    def __init__(
-        self, data: Path, archive: WalArchive, interval: float, on_sent: Callable[[Piece], None] = lambda _: None
-    ) -> None:
-        self._archive, self._interval, self._on_sent = archive, interval, on_sent
+    def __init__(self, data: Path, archive: WalArchive, interval: float) -> None:
+        self._archive, self._interval = archive, interval
         self._data, self._directory = data, WalDirectory(data, "")
         self._looked = self._covered = 0.0
         """Times of the last step as a primary, and of the archive's end. 0 means none and unknown."""
@@ -147,11 +157,16 @@ class TailSender:
             self._cleaner.add(min([*unarchived, *([str(current.plus(-1))] if current else [])], default=""))
         self._begun = {name: self._begun.get(name, previous_look) for name in unarchived}
         self._covered = min(max(self._covered, min(self._begun.values(), default=self._looked)), self._looked)
-        try:
-            if not waiting:
-                self._catch_up(current)
-        finally:
-            note_archived_until(self._data, self._covered or None)
+        # A request to a hanging store takes a minute.
+        self._report()
+        if not waiting:
+            self._catch_up(current)
+            self._report()
+
+    def _report(self) -> None:
+        """Discarded WAL no longer waits, but the archive ends before it until the next base backup."""
+        until = last_known_end(self._data) if has_given_up(self._data) else self._covered
+        note_archived_until(self._data, until or None)
 
     def _catch_up(self, current: Segment | None) -> None:
         if ended := self._series.end_unless(current):
@@ -173,8 +188,7 @@ class TailSender:
             return
         self._pause = 0
         began = time.time()
-        if piece := self._series.send(file, segment):
-            self._on_sent(piece)
+        if self._series.send(file, segment):
             self._covered = began
 
     def _follows_archive(self, segment: Segment) -> bool:

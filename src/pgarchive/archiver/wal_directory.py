@@ -88,6 +88,15 @@ class WalDirectory:
         last = next(filter(self.is_acknowledged, reversed(self.segments())), None)
         return Segment.parse(last, size).plus(1) if last else None
 
+    def first_incomplete(self, size: int) -> Segment | None:
+        """Return the segment that a primary is writing or will write next, or None if that is unknown."""
+        if current := self.current():
+            return current
+        names = self.segments()
+        complete = (name for name in reversed(names) if self.waits_since(name) or self.is_acknowledged(name))
+        last = next(complete, "")
+        return Segment.parse(last, size).plus(1) if last and last[:8] == names[-1][:8] else None
+
     def timeline(self, number: int) -> Timeline:
         """Return a timeline with the history that this server has of it."""
         history = self.path / history_file(number)

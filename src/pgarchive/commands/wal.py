@@ -77,8 +77,8 @@ def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     archive = open_archive(variables)
     forget_other_archives(options.data, str(archive))
-    volume, interval = Volume.of(options.data, variables), interval_of(variables)
-    threads = {"chain": ChainWatch(options.data, archive).run}
+    volume, tails = Volume.of(options.data, variables), TailSender(options.data, archive, interval_of(variables))
+    threads = {"chain": ChainWatch(options.data, archive).run, "tails": tails.run}
     if variables.get(COPY):
         from pgarchive.copy.follower import Follower
         from pgarchive.copy.heartbeats import Heartbeats
@@ -86,12 +86,10 @@ def archiver(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
         follower, heartbeats = Follower(options.data, archive, variables), Heartbeats(options.data, variables)
         service = Service(options.data, archive, volume, heartbeats)
-        threads["tails"] = TailSender(options.data, archive, interval, follower.add).run
         threads |= {"copy": follower.run, "copy's heartbeats": heartbeats.run}
         threads["copy's chain"] = CopyWatch(options.data, variables).run
     else:
         service = Service(options.data, archive, volume)
-        threads["tails"] = TailSender(options.data, archive, interval).run
     # The periodic collections then skip the modules.
     gc.collect()
     gc.freeze()

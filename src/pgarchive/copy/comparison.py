@@ -14,6 +14,7 @@ from pgarchive.codec import split_name
 from pgarchive.contents import Contents
 from pgarchive.copy import stores
 from pgarchive.copy.missing import Side, missing_objects, wanted_backups
+from pgarchive.copy.state import USUAL_LAG
 from pgarchive.errors import Missing, Refused
 from pgarchive.memory import SMALL_TRANSFER, Budget
 from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, Segment, is_segment, is_wal_file
@@ -110,7 +111,15 @@ def _missing_wal(first: Archive, copy: Archive, present: Contents) -> Iterator[t
         if is_wal_file(file) and not _has(present, file, others):
             yield stored.name, file
     copied = set(tails.listed(copy.store, min(incomplete))) if incomplete else set()
+    incomplete -= _followed(pieces, copied)
     yield from ((piece.name, piece.segment) for piece in pieces if piece.segment in incomplete and piece not in copied)
+
+
+def _followed(of_first: Collection[tails.Piece], of_copy: Collection[tails.Piece]) -> set[str]:
+    """Return the segments of which the copy has a current tail in a series of its own."""
+    series, ends = {piece.series for piece in of_first}, tails.joined(of_first)
+    own = tails.joined(piece for piece in of_copy if piece.series not in series)
+    return {name for name in own.keys() & ends if own[name][-1].time + 1000 * USUAL_LAG > ends[name][-1].time}
 
 
 def _has(contents: Contents, file: str, others: Collection[str]) -> bool:

@@ -70,4 +70,6 @@ class Heartbeats:
             return
         cluster = record.Cluster.of(self._copy)
         sender = cluster.incarnation if cluster else ""
-        self.sequence = heartbeat.send(self._root, self._state.until, sender, self.sequence, self._of_first)
+        reach = self._state.reach
+        until = reach.until if reach and reach.has_tails else None
+        self.sequence = heartbeat.send(self._root, until, sender, self.sequence, self._of_first)

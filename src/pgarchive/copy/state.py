@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 VARIABLE = "PGARCHIVE_COPY"
 """Variable of the first archive. It names the directory with the copy's variables."""
@@ -26,6 +26,13 @@ FOLLOWER, HEARTBEAT, COMPARISON = "follower", "heartbeat", "comparison"
 NOT_COMPARED = "the stores were not compared recently"
 KILLED = "the last comparison of the stores was killed or has crashed; see the leader's log"
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
+
+
+class Reach(NamedTuple):
+    """The copy has the WAL from before the Unix time ``until``. Without tails, it has only the complete files."""
+
+    until: float
+    has_tails: bool
 
 
 class State:
@@ -40,7 +47,9 @@ class State:
         """Has the warning about other archives of the cluster's name in the second store."""
         self.inventory = self._directory / "inventory.json"
         """Has the copy's newest chain, as the last complete comparison saw it."""
-        self._running = self._directory / "comparing"
+        self._running, self._compared = self._directory / "comparing", self._directory / "compared"
+        self._gap = self._directory / "gap"
+        """Has the reach from before the follower skipped WAL, until a later comparison is complete."""
         self._until, self._contents = self._directory / "until", self._directory / "findings.json"
 
     def lead(self) -> None:
@@ -62,19 +71,41 @@ class State:
         if self._running.exists():
             self.note_problem(COMPARISON, KILLED)
         self._write(self._running, "")
+        self._write(self._compared, "")
+
+    @property
+    def compared_at(self) -> float:
+        """The Unix time at which the last comparison began, or 0."""
+        return _modified(self._compared)
 
     def end_comparison(self, problem: str) -> None:
         self.note_problem(COMPARISON, problem)
         with suppress(OSError):
             self._running.unlink()
+            if not problem and _modified(self._gap) <= self.compared_at:
+                self._gap.unlink()
 
-    def note_until(self, until: float) -> None:
-        """Record that the copy has the WAL from before this Unix time."""
-        self._write(self._until, str(until))
+    def note_until(self, until: float, *, has_tails: bool = True) -> None:
+        """Record the :class:`Reach` of the follower's uploads."""
+        self._write(self._until, json.dumps([until, has_tails]))
+
+    def note_gap(self) -> None:
+        """Record that later uploads may not continue the copy's WAL, and request a comparison."""
+        self._write(self._gap, _read(self._gap if self._gap.exists() else self._until))
+        self.request_comparison()
+
+    @property
+    def reach(self) -> Reach | None:
+        """A gap does not count before the first backup is copied, which can take hours."""
+        ends_at_gap = self._gap.exists() and "since" in self._facts()
+        return Reach(*json.loads(text)) if (text := _read(self._gap if ends_at_gap else self._until)) else None
 
     @property
     def until(self) -> float | None:
-        return float(text) if (text := _read(self._until)) else None
+        return reach.until if (reach := self.reach) else None
+
+    def _facts(self) -> dict[str, Any]:
+        return dict(json.loads(_read(self._contents) or "{}"))
 
     def note_contents(self, contents: Mapping[str, Any]) -> None:
         """Record what the copy can restore."""
@@ -109,6 +140,8 @@ class State:
 
         ``within``, ``behind``
             the seconds that the copy lags at most, or else the time up to which it reaches
+        ``files``
+            in their place: true if the copy gets no tails, and keeps up with the complete files
         ``late``, ``problem``
             true if the WAL or the comparison is late enough for a warning; the present error
         ``since``, ``gaps``, ``broken``
@@ -116,12 +149,14 @@ class State:
         """
         if not self.leading.exists():
             return {"leads": False}
-        until, facts = self.until, json.loads(_read(self._contents) or "{}")
-        lag = time.time() - until if until else _age(self.leading)
-        if until and lag < USUAL_LAG:
+        reach, facts = self.reach, self._facts()
+        lag = time.time() - reach.until if reach else _age(self.leading)
+        if reach and not reach.has_tails:
+            facts["files"] = lag <= LATE
+        elif reach and lag < USUAL_LAG:
             facts["within"] = USUAL_LAG
-        elif until:
-            facts["behind"] = datetime.fromtimestamp(until, UTC).strftime(_TIME)
+        elif reach:
+            facts["behind"] = datetime.fromtimestamp(reach.until, UTC).strftime(_TIME)
         is_overdue = min(_age(self._contents), _age(self.leading)) > OVERDUE
         is_failing = LATE < _age(self._directory / f"{COMPARISON}-failing") < float("inf")
         facts["late"] = lag > LATE or is_failing or is_overdue
@@ -150,8 +185,12 @@ def _read(file: Path) -> str:
         return ""
 
 
-def _age(file: Path) -> float:
+def _modified(file: Path) -> float:
     try:
-        return time.time() - file.stat().st_mtime
+        return file.stat().st_mtime
     except OSError:
-        return float("inf")
+        return 0
+
+
+def _age(file: Path) -> float:
+    return time.time() - modified if (modified := _modified(file)) else float("inf")

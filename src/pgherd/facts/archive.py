@@ -23,6 +23,8 @@ class ArchiveCopy:
     broken: str = ""
     within: int = 0
     behind: str = ""
+    files: bool = False
+    """True if the copy gets no tails, and keeps up with the complete WAL files."""
     late: bool = False
     """True if the copy has been behind for five minutes."""
     problem: str = ""
@@ -156,6 +158,7 @@ def _copy(tags: Iterable[Mapping[str, Any]]) -> ArchiveCopy | None:
         broken=_text(report, "broken"),
         within=within if isinstance(within := report.get("within"), int) else 0,
         behind=_text(report, "behind"),
+        files=report.get("files") is True,
         late=report.get("late") is True,
         problem=_text(report, "problem"),
     )

@@ -165,14 +165,14 @@ class Reading:
 
     @property
     def recoverable_until(self) -> float | None:
-        """Now if archiving works, otherwise the time when it fell behind. None if neither is known."""
+        """Now if the archive has the last seconds, otherwise the time when it fell behind. None if neither is known."""
         leader, archive = self.patroni.leader, self.archive
         if leader is None or archive is None or not archive.since or archive.off or archive.conflict:
             return None
         stalled = archive.behind or (archive.failing if archive.problem else "")
         if stalled:
             return seconds(stalled)
-        return None if archive.unconfirmed else time.time()
+        return time.time() if archive.within and not (archive.unconfirmed or archive.broken) else None
 
     @property
     def copy_recoverable_until(self) -> float | None:

@@ -33,6 +33,30 @@ def test_a_copy_is_late_five_minutes_after_its_last_wal(state: State) -> None:
     assert state.report()["late"]
 
 
+def test_a_copy_without_tails_names_no_time(state: State) -> None:
+    state.note_until(time.time(), has_tails=False)
+    assert state.report() == {"leads": True, "files": True}
+    state.note_until(time.time() - LATE - 1, has_tails=False)
+    assert state.report() == {"leads": True, "late": True}
+
+
+def test_a_copy_ends_at_a_gap_until_a_later_comparison_is_complete(state: State) -> None:
+    state.note_until(1)
+    state.begin_comparison()
+    let_pass(state, 1)
+    for until in (2, 3):
+        state.note_gap()
+        state.note_until(until)
+    assert state.until == 3, "the first backup is not copied yet"
+    state.note_contents({"since": "then"})
+    state.end_comparison("")
+    assert state.until == 1
+    for problem, until in (("no answer", 1), ("", 3)):
+        state.begin_comparison()
+        state.end_comparison(problem)
+        assert state.until == until
+
+
 def test_a_store_that_never_answers_is_late_too(state: State) -> None:
     assert state.report() == {"leads": True}
     let_pass(state, LATE + 1)

@@ -114,15 +114,17 @@ def test_unknown_values_have_no_series() -> None:
 @pytest.mark.parametrize(
     ("archive", "expected"),
     [
-        ({"since": "2026-01-01T00:00:00Z"}, "now"),
+        ({"since": "2026-01-01T00:00:00Z", "within": 30}, "now"),
+        ({"since": "2026-01-01T00:00:00Z"}, None),
+        ({"since": "2026-01-01T00:00:00Z", "within": 30, "broken": "a gap"}, None),
         ({"since": "2026-01-01T00:00:00Z", "problem": "refused", "failing": "2026-02-01T00:00:00Z"}, 1769904000),
         ({"problem": "refused", "failing": "2026-02-01T00:00:00Z"}, None),  # there is no base backup yet
         (None, None),
         ({"since": "2026-01-01T00:00:00Z", "off": True}, None),
         ({"since": "2026-01-01T00:00:00Z", "conflict": "another cluster"}, None),
-        ({"since": "2026-01-01T00:00:00Z", "unconfirmed": True}, None),
+        ({"since": "2026-01-01T00:00:00Z", "within": 30, "unconfirmed": True}, None),
     ],
-    ids=["archived", "refused", "no backup", "no archive", "off", "conflict", "unconfirmed"],
+    ids=["archived", "no tails", "broken", "refused", "no backup", "no archive", "off", "conflict", "unconfirmed"],
 )
 def test_the_latest_recoverable_time_is_exported(archive: Any, expected: float | str | None) -> None:
     status = json.dumps({"role": "primary", "timeline": 7, "tags": {"archive": archive}})

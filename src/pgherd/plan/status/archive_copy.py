@@ -23,13 +23,14 @@ def with_copy(sound: DerivedCondition, archive: Archive, observed: Observed, was
         return replace(sound, message=f"{sound.message}. {_problem(copy) or _state(copy)}") if copy else sound
     if copy is None:
         problem = _ignored(observed)
-    elif was and not (copy.late or copy.broken or copy.problem or copy.within):
+    elif was and not (copy.late or copy.broken or copy.problem or copy.within or copy.files):
         # A known problem lasts until a new leader has reached the copy.
         return replace(sound, status=False, reason=Reason.COPY_BEHIND, message=was)
     else:
         problem = _problem(copy)
     if problem:
-        message = problem if archive.problem else f"{problem}. {FIRST_IS_SOUND}"
+        is_first_in_doubt = archive.problem or archive.unconfirmed or archive.behind
+        message = problem if is_first_in_doubt else f"{problem}. {FIRST_IS_SOUND}"
         return replace(sound, status=False, reason=Reason.COPY_BEHIND, message=message)
     return replace(sound, message=f"{sound.message}. {_state(copy)}") if copy else sound
 
@@ -51,7 +52,8 @@ def _state(copy: ArchiveCopy) -> str:
     if not copy.since:
         return FIRST_COPY
     gaps = " and ".join(f"from {begin} to {end}" for begin, end in copy.gaps)
-    end = f"less than {copy.within} s ago" if copy.within else copy.behind or "its last upload"
+    otherwise = "the last complete WAL file" if copy.files else copy.behind or "an unknown time"
+    end = f"less than {copy.within} s ago" if copy.within else otherwise
     return f"The copy reaches from {copy.since} to {end}{f', except {gaps}' if gaps else ''}"
 
 

@@ -79,16 +79,23 @@ def _archiving(archive: Archive, volume: str, previous: StoredStatus) -> Derived
     if not archive.problem:
         return DerivedCondition(kind, True, Reason.ARCHIVED, _at_risk(archive) or ("" if archive.backup else NO_BASE))
     full = f"; {volume} will be full at about {archive.full}" if archive.full else ""
-    message = f"nothing has been archived since {archive.failing}: {archive.problem}{full}"
+    # A member that was created during the outage does not know when it began.
+    since = min(archive.failing, _stored_outage(previous).get("lastTransitionTime") or archive.failing)
+    message = f"nothing has been archived since {since}: {archive.problem}{full}"
     return DerivedCondition(kind, False, Reason.NOT_ARCHIVED, message)
+
+
+def _stored_outage(previous: StoredStatus) -> Mapping[str, Any]:
+    """Return the stored Archiving condition if it reports an outage."""
+    outage = (ConditionType.ARCHIVING, Reason.NOT_ARCHIVED)
+    return next((one for one in previous.get("conditions") or () if (one.get("type"), one.get("reason")) == outage), {})
 
 
 def _unconfirmed(archive: Archive, previous: StoredStatus) -> DerivedCondition:
     """A known outage lasts until a leader reaches the archive."""
     kind = ConditionType.ARCHIVING
-    for condition in previous.get("conditions") or ():
-        if (condition.get("type"), condition.get("reason")) == (kind, Reason.NOT_ARCHIVED):
-            return DerivedCondition(kind, False, Reason.NOT_ARCHIVED, condition.get("message", ""))
+    if outage := _stored_outage(previous):
+        return DerivedCondition(kind, False, Reason.NOT_ARCHIVED, outage.get("message", ""))
     lag = f"; {_at_risk(archive)}" if archive.behind else ""
     return DerivedCondition(kind, None, Reason.UNKNOWN, f"no leader has reached the archive recently{lag}")
 

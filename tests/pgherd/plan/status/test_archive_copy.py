@@ -31,6 +31,8 @@ def backed_up(*members: One, **facts: Any) -> str:
         ({"within": 30}, "The first copy to the second store is in progress"),
         ({"since": SINCE, "within": 30}, f"The copy reaches from {SINCE} to less than 30 s ago"),
         ({"since": SINCE, "behind": BEHIND, "problem": "503"}, f"The copy reaches from {SINCE} to {BEHIND}"),
+        ({"since": SINCE, "files": True}, f"The copy reaches from {SINCE} to the last complete WAL file"),
+        ({"since": SINCE}, f"The copy reaches from {SINCE} to an unknown time"),
         ({"since": SINCE, "within": 30, "gaps": [["A", "B"]]}, "s ago, except from A to B"),
     ],
 )
@@ -55,6 +57,11 @@ def test_a_copy_that_is_late_or_unusable_is_a_warning(copy: dict[str, Any], prob
     assert backed_up(leader(copy)) == f"False CopyBehind: spec.backup.copy {problem}{SOUND}"
 
 
+@pytest.mark.parametrize("doubt", [{"unconfirmed": True}, {"behind": BEHIND}])
+def test_a_first_archive_without_evidence_is_not_called_sound(doubt: dict[str, Any]) -> None:
+    assert backed_up(leader(LATE, **doubt)).endswith("403 AccessDenied")
+
+
 def test_problems_of_the_first_archive_take_precedence() -> None:
     assert backed_up(leader(LATE, broken="a gap")).startswith("False NotRestorable")
 
@@ -73,6 +80,7 @@ def test_a_failover_does_not_end_the_warning_before_the_copy_answers() -> None:
     before = derive_status(account([leader(LATE)]), THEN)
     assert backed_up(leader({}), previous=before) == backed_up(leader(LATE))
     assert backed_up(leader({"since": SINCE, "within": 30}), previous=before).startswith("True Restorable")
+    assert backed_up(leader({"since": SINCE, "files": True}), previous=before).startswith("True Restorable")
     assert backed_up(LEADER.but(tags={"archive": BACKUPS}), previous=before).startswith("True Restorable")
     assert is_restorable(next(one for one in before["conditions"] if one["type"] == "BackedUp"))
 

@@ -73,6 +73,12 @@ def test_a_failover_does_not_end_an_outage_of_the_archive() -> None:
     assert later["Archiving"].startswith("False NotArchived: nothing has been archived since 2026-03-02T11:39:00Z")
 
 
+def test_a_new_member_does_not_shorten_an_outage_of_the_archive() -> None:
+    before = derive_status(account([LEADER.but(tags={"archive": {**DEAD, "failing": THEN}})]), THEN)
+    later = archive_conditions(LEADER.but(tags={"archive": DEAD}), previous=before)
+    assert later["Archiving"].startswith(f"False NotArchived: nothing has been archived since {THEN}")
+
+
 def test_base_backups_that_fail() -> None:
     first = LEADER.but(tags={"archive": {"unsaved": "no room"}})
     assert archive_conditions(first)["BackedUp"] == "False BackupFailed: no room"

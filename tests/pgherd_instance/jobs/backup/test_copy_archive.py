@@ -9,10 +9,12 @@ import random
 import re
 import subprocess
 import sys
+import threading
+import time as clock
 import uuid
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
@@ -37,8 +39,9 @@ from tests.pgherd_instance.jobs.backup.pod_environment import pod_environment
 from tests.support.host import control_groups
 from tests.support.host.polling import eventually
 from tests.support.host.scratch import on_disk
+from tests.support.platform.disasters import MOST_LOST_WITH_COPY
 from tests.support.stores.object_stores import BUCKET, Servers, s3_client
-from tests.support.stores.scripted_store import Fault, ScriptedStore, method, scripted_store
+from tests.support.stores.scripted_store import NO_BUCKET, RESET, Fault, ScriptedStore, method, scripted_store
 
 pytestmark = [pytest.mark.long, pytest.mark.cluster, pytest.mark.xdist_group("archive-copy")]
 logger = logging.getLogger(__name__)
@@ -79,10 +82,14 @@ class Leader:
     def compare(self) -> int:
         return self.start_comparison().wait()
 
-    def reaches(self, time: datetime) -> bool:
-        """True if a recovery from the copy alone has a commit after this time."""
+    def last_commit(self) -> float:
+        """Return the Unix time of the last commit that a recovery from the copy alone has, or 0."""
         found = target_search.find(self.copy, read_contents(self.copy), Target())
-        return not isinstance(found, Impossible) and (found[0].last_commit or time) > time
+        last = None if isinstance(found, Impossible) else found[0].last_commit
+        return last.timestamp() if last else 0
+
+    def reaches(self, time: datetime) -> bool:
+        return self.last_commit() > time.timestamp()
 
     def waiting(self) -> list[str]:
         return WalDirectory(self.database.data, "").waiting()
@@ -127,6 +134,7 @@ def path() -> str:
 def leader(servers: Servers) -> Iterator[Leader]:
     """A primary whose copy is complete."""
     with running(servers.variables("s3", path()), servers.variables("azure", path())) as made:
+        eventually(made.state.request.exists, "the follower has begun")
         made.back_up()
         assert made.compare() == 0
         yield made
@@ -136,7 +144,7 @@ def stored_bytes(archive: Archive, *directories: str) -> dict[str, bytes]:
     return {one.name: archive.read(one.name) for name in directories for one in archive.store.tree(name)}
 
 
-def test_the_copy_has_the_same_names_and_bytes_and_follows_by_itself(leader: Leader) -> None:
+def test_the_copy_has_the_same_names_and_content_and_follows_by_itself(leader: Leader) -> None:
     with holds.holding(leader.first.store, contents := read_contents(leader.first), contents.backups):
         leader.commit(switch=True)
         time = leader.commit()
@@ -144,7 +152,10 @@ def test_the_copy_has_the_same_names_and_bytes_and_follows_by_itself(leader: Lea
         assert leader.compare() == 0
     directories = ("basebackups_005", "wal_005")
     copied, original = (stored_bytes(one, *directories) for one in (leader.copy, leader.first))
-    assert copied.items() <= original.items()
+    for name, content in copied.items():
+        # WAL is encrypted for each store.
+        plain = (b"".join(leader.copy.codec.decode(name, [one])) for one in (content, original[name]))
+        assert content == original[name] or (name.startswith("wal_005/") and len(set(plain)) == 1)
     assert {name for name in original if name >= f"wal_005/{contents.backups[0].name[5:]}"} <= copied.keys()
     assert not list(leader.copy.store.tree(holds.DIRECTORY))
     eventually(lambda: leader.state.report().keys() == {"leads", "since", "within"}, "the report is good")
@@ -271,7 +282,7 @@ def test_without_the_first_store_the_copy_gets_complete_files_and_can_replace_it
 @pytest.mark.parametrize("fault", [DENIED, HANGS], ids=["refuses", "hangs"])
 def test_without_the_first_store_the_copy_still_gets_tails(leader: Leader, fault: Fault) -> None:
     time = leader.commit()
-    eventually(lambda: leader.reaches(time), "the copy has a tail of the first store")
+    eventually(lambda: leader.reaches(time), "the copy has a tail")
     with leader.near.meeting(fault):
         for switch in (False, False, True, False):
             time = leader.commit(switch=switch)
@@ -281,12 +292,92 @@ def test_without_the_first_store_the_copy_still_gets_tails(leader: Leader, fault
     if fault is DENIED:
         eventually(lambda: not leader.waiting(), "the first store takes WAL again")
         time = leader.commit()
-        eventually(lambda: leader.reaches(time), "the tails of both series fit together")
+        eventually(lambda: leader.reaches(time), "the copy gets further tails")
         assert leader.compare() == 0
         assert "broken" not in leader.state.report()
         old = set(tails.listed(leader.copy.store))
         leader.commit(switch=True)
-        eventually(lambda: old.isdisjoint(tails.listed(leader.copy.store)), "the segment has replaced both series")
+        eventually(lambda: old.isdisjoint(tails.listed(leader.copy.store)), "the segment has replaced its tail")
+
+
+@contextmanager
+def replica_of(primary: Leader) -> Iterator[Leader]:
+    """Yield a new member. Its ``session`` is the primary's until it is promoted."""
+    with ExitStack() as stack:
+        database = stack.enter_context(place(MAJOR))
+        copied = database.program("pg_basebackup", "-D", database.data, "-d", primary.database.conninfo, "-Rcfast")
+        assert copied.returncode == 0, copied.stderr
+        of_copy, variables = database.folder / "env-copy", environment.read(primary.database.folder / "environment")
+        wal_environment.write(of_copy, environment.read(primary.database.folder / "env-copy"))
+        pod = Pod(database, {**variables, VARIABLE: str(of_copy), guard.DATA: str(database.data)})
+        stack.enter_context(pod.archiver())
+        database.start(**{**pod.settings, "restore_command": ""})
+        stack.callback(database.stop, "immediate")
+        yield replace(primary, database=database, pod=pod, state=State(of_copy))
+
+
+@contextmanager
+def writing(members: list[Leader]) -> Iterator[list[float]]:
+    """Commit on the last of the members. Yield, for each commit, a time just before it."""
+    commits, stop = list[float](), threading.Event()
+
+    def write() -> None:
+        while not stop.wait(0.2):
+            with suppress(psycopg.Error), members[-1].database.connect() as session:
+                before = clock.time()
+                session.execute("SELECT lo_create(0)")
+                commits.append(before)
+
+    thread = threading.Thread(target=write)
+    thread.start()
+    try:
+        yield commits
+    finally:
+        stop.set()
+        thread.join()
+
+
+def costs_of_a_disaster(leader: Leader, commits: list[float]) -> Iterator[float]:
+    """Yield the seconds of commits that the copy lacks, until it has got several tails. Check each claim too."""
+    end, last = clock.time() + MOST_LOST_WITH_COPY / 2, 0.0
+    while last < end:
+        claimed, acknowledged = leader.state.until or 0, list(commits)
+        last = leader.last_commit() or last
+        lost = [time for time in acknowledged if time > last]
+        assert not last or len([time for time in lost if time < claimed]) <= 1, "the copy has what the leader claims"
+        yield lost[-1] - lost[0] if lost else 0
+        clock.sleep(0.3)
+
+
+@pytest.mark.parametrize("fault", [DENIED, HANGS, RESET, NO_BUCKET], ids=["refuses", "hangs", "resets", "is gone"])
+def test_a_disaster_costs_seconds_after_the_primary_changes_without_the_first_store(
+    servers: Servers, fault: Fault
+) -> None:
+    """A member from before the outage takes over after a crash. Then a new member does, in a switchover."""
+    stores = (servers.variables("s3", path()), servers.variables("azure", path()))
+    with running(*stores, PGARCHIVE_TAIL_SECONDS="") as first, ExitStack() as stack:
+        eventually(first.state.request.exists, "the follower has begun")
+        first.back_up()
+        assert first.compare() == 0
+        members, replica = [first], stack.enter_context(replica_of(first))
+        commits = stack.enter_context(writing(members))
+        eventually(first.last_commit, "the copy has a commit")
+        first.near.meet(fault)
+        for shutdown in ("immediate", "fast"):
+            if shutdown == "fast":
+                replica = stack.enter_context(replica_of(members[-1]))
+            with members[-1].database.connect() as session:
+                streams = "SELECT FROM pg_stat_replication WHERE state = 'streaming'"
+                eventually(lambda: session.execute(streams).rowcount, "the replica streams")  # noqa: B023
+            members[-1].database.stop(shutdown)
+            assert replica.database.program("pg_ctl", "-D", replica.database.data, "promote").returncode == 0
+            members.append(replica)
+            costs = []
+            for cost in costs_of_a_disaster(replica, commits):
+                assert cost <= MOST_LOST_WITH_COPY
+                costs.append(cost)
+            logger.info("after the %s shutdown, a disaster cost at most %.1f s", shutdown, max(costs))
+            eventually(lambda: "within" in members[-1].state.report(), "the copy is reported as current")
 
 
 def test_an_emptied_first_store_takes_nothing_from_the_copy(leader: Leader) -> None:

@@ -32,6 +32,7 @@ from tests.support.platform.disasters import (
 )
 from tests.support.platform.platforms import Platform, eventually, platform
 from tests.support.stores.object_stores import AZURE_ACCOUNT, AZURE_KEY, BUCKET, S3_KEYS, Servers
+from tests.support.stores.scripted_store import Fault, scripted_store
 from tests.system.e2e.commands import command, done, pgherd
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("folders", "processes")]
@@ -156,6 +157,38 @@ def test_the_copy_has_the_last_seconds_if_the_first_store_fails_before_the_machi
         seconds = acknowledged.seconds_lost(rows(cluster))
         logger.info("lost the last %.1f s. %s", seconds, cluster.condition("Recovered")["message"])
         assert seconds <= MOST_LOST_WITH_COPY
+
+
+def test_the_copy_has_the_last_seconds_of_a_member_that_was_created_without_the_first_store():
+    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as place, Servers(place.own_address) as near:
+        place.operator.start()
+        place.api.call("POST", f"{place.core}/secrets", {"metadata": {"name": "near"}, "stringData": S3_KEYS})
+        with scripted_store(near.variables("s3", "")["AWS_ENDPOINT"]) as relay:
+            first = {"destination": f"s3://{BUCKET}", "endpoint": relay.address, "secretName": "near"}
+            spec = {"numberOfInstances": 1, "backup": {**first, **IN_FOLDERS}, "patroni": None}
+            cluster, acknowledged = Cluster(place.api, "acid-shop").create(**spec), TimedRows()
+            wait_for(cluster, "BackedUp", CURRENT)
+            copy = copy_of(place, cluster)
+            with relay.meeting(Fault(403, "AccessDenied")), Writer(cluster, acknowledged=acknowledged) as writer:
+                cluster.change(numberOfInstances=2)
+                cluster.wait_healthy()
+                command(place, "switchover", cluster.name)
+                writer.progress()
+                until = time.time() + 2 * MOST_LOST_WITH_COPY
+                eventually(lambda: max(acknowledged.times.values()) > until, "the outage has lasted")
+                wait_for(cluster, "BackedUp", CURRENT)
+                logger.info("%s\n%s", cluster.condition("Archiving"), cluster.condition("BackedUp"))
+                with power_cut(place, cluster):
+                    delete(place, cluster)
+            bucket = open_store(near.variables("s3", "spilo"))
+            bucket.delete([stored.name for stored in bucket.tree("")])
+            silence(copy)
+            cluster.create(**spec)
+            wait_for(cluster, "Recovered", f"continues the copy {copy}")
+            cluster.wait_settled(members=1)
+            seconds = acknowledged.seconds_lost(rows(cluster))
+            logger.info("lost the last %.1f s. %s", seconds, cluster.condition("Recovered")["message"])
+            assert seconds <= MOST_LOST_WITH_COPY
 
 
 def write_into_copy(place: Platform, cluster: Cluster) -> set[int]:
@@ -333,7 +366,7 @@ def test_a_standby_cluster_has_a_copy_before_and_after_its_promotion():
             writer.progress()
         segment, written = switch(), rows(source)
         eventually(lambda: any(copy.rglob(f"{segment}.lz4")), "the copy has the WAL of the source")
-        wait_for(standby, "BackedUp", CURRENT)
+        wait_for(standby, "BackedUp", "to the last complete WAL file")
         logger.info("%s\n%s", standby.condition("BackedUp"), done(place, "backups", standby.name))
         assert standby.condition("BackedUp")["status"] == "True"
 
