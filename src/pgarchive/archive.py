@@ -8,7 +8,6 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property, partial
-from itertools import groupby
 
 from pgarchive import switches, tails
 from pgarchive.codec import Codec, codec_of, split_name
@@ -88,7 +87,7 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
     after = f"{WAL_DIRECTORY}/{BackupName.parse(known.backups[-1].name).start[:-1]}" if known.backups else ""
     histories = set(filter(is_history, known.unreadable))
     # Before the segments, because a tail is deleted once its segment is there.
-    newest, broken = _list_tails(archive.store)
+    newest, broken = _list_tails(archive.wal, size)
 
     def segments() -> Iterator[tuple[Segment, datetime]]:
         yield from known.segments.items()
@@ -145,11 +144,10 @@ def _is_continued(earlier: Contents, backups: Sequence[Backup]) -> bool:
     return all(backup.name > earlier.backups[-1].name for backup in added)
 
 
-def _list_tails(store: Store) -> tuple[dict[str, Tail], dict[str, str]]:
-    """Return the tails and their problems. A protected bucket keeps too many pieces to hold them all in memory."""
+def _list_tails(wal: WalArchive, segment_size: int) -> tuple[dict[str, Tail], dict[str, str]]:
+    """Return the tails and their problems."""
     newest, broken = dict[str, Tail](), dict[str, str]()
-    for _, of_segment in groupby(tails.listed(store), lambda piece: piece.segment):
-        pieces = list(of_segment)
+    for pieces in wal.needed_tails(segment_size):
         newest |= {name: Tail(last.end, last.covers) for name, (*_, last) in tails.joined(pieces).items()}
         broken |= tails.broken(pieces)
     return newest, broken

@@ -43,7 +43,7 @@ def _pages(file: Path, length: int) -> Iterator[bytes]:
 
 def is_stored(archive: WalArchive, backup: Backup, segment: Segment) -> bool:
     """True if the segment's tail has the end of the backup, and follows an archived segment. Raises Unavailable."""
-    pieces = tails.joined(archive.tails_from(str(segment))).get(str(segment))
+    pieces = tails.joined(tails.of_segment(archive.store, str(segment))).get(str(segment))
     if not pieces or not Tail(pieces[-1].end, pieces[-1].covers).completes(backup, segment):
         return False
     timeline = archive.timeline(segment.timeline) or Timeline(segment.timeline)

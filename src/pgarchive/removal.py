@@ -1,10 +1,11 @@
-"""Deletion of the objects that ``retention`` selected. WAL is listed before anything is deleted."""
+"""Deletion of the objects that ``retention`` selected. Segments are listed before anything is deleted."""
 
 from __future__ import annotations
 
 import logging
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from itertools import takewhile
 
 from pgarchive import holds, tails
 from pgarchive.archive import Archive
@@ -43,6 +44,8 @@ def remove(archive: Archive, contents: Contents, deletion: Deletion, now: dateti
             refusal, deletion = error, sparing(contents, deletion, contents.by_name[name])
     if deletion != selected:
         wal = list(_wal_objects(archive, contents, deletion))
+    # A store that keeps its backups keeps all their tails too, which are too many to list in vain.
+    wal[:0] = _tail_objects(archive, contents, deletion)
     archive.store.delete(wal)
     if wal:
         logger.info("deleted %d WAL files", len(wal))
@@ -59,13 +62,19 @@ def _remove_backup(archive: Archive, name: BackupName) -> None:
     logger.info("deleted %s", name)
 
 
-def _wal_objects(archive: Archive, contents: Contents, deletion: Deletion) -> Iterator[str]:
-    """Yield the objects of the deleted segments, including partial segments, tails and backup history files."""
+def _tail_objects(archive: Archive, contents: Contents, deletion: Deletion) -> Iterator[str]:
+    """Yield the tails of the deleted segments, and those that count only after one of them."""
     gone = set(deletion.segments)
     followers = {str(segment.plus(1)) for segment in gone if segment.plus(1) not in gone}
-    for piece in tails.listed(archive.store) if gone else ():
+    last = max(followers, default="")
+    for piece in takewhile(lambda piece: piece.segment <= last, tails.listed(archive.store)) if gone else ():
         if piece.segment in followers or Segment.parse(piece.segment, contents.segment_size) in gone:
             yield piece.name
+
+
+def _wal_objects(archive: Archive, contents: Contents, deletion: Deletion) -> Iterator[str]:
+    """Yield the objects of the deleted segments, including partial segments and backup history files."""
+    gone = set(deletion.segments)
     last = max(gone).plus(1) if gone else None
     keeps_none = gone.issuperset(contents.segments) and set(deletion.backups).issuperset(contents.by_name)
     for stored in archive.store.tree(WAL_DIRECTORY) if last else ():

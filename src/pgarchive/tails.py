@@ -88,9 +88,7 @@ def broken(pieces: Sequence[Piece]) -> Mapping[str, str]:
 
 def read(store: Store, codec: Codec, segment: str, until: datetime | None = None) -> bytearray:
     """Return a tail, or its pieces ``until`` a time, filled with zeros. Raises Missing, Damaged, Unavailable."""
-    pieces = [
-        piece for piece in joined(listed(store, segment)).get(segment, ()) if until is None or piece.covers <= until
-    ]
+    pieces = [piece for piece in _series(store, segment) if until is None or piece.covers <= until]
     if not pieces:
         raise Missing(f"{segment} is not in {store}")
     whole = bytearray()
@@ -104,9 +102,13 @@ def last_sound(store: Store, codec: Codec, segment: str) -> Piece | None:
     """Return the last piece up to which a segment's tail can be read. Raises Unavailable."""
     last = None
     with contextlib.suppress(Damaged, Missing):
-        for piece, _ in _contents(store, codec, joined(listed(store, segment)).get(segment, ())):
+        for piece, _ in _contents(store, codec, _series(store, segment)):
             last = piece
     return last
+
+
+def _series(store: Store, segment: str) -> Sequence[Piece]:
+    return joined(of_segment(store, segment)).get(segment, ())
 
 
 def _contents(store: Store, codec: Codec, pieces: Sequence[Piece]) -> Iterator[tuple[Piece, bytes]]:

@@ -42,6 +42,9 @@ from pgarchive.wal_records import LONG_HEADER, PAGE, is_written, system_identifi
 
 logger = logging.getLogger(__name__)
 
+PIECES_BEFORE_SKIP = 1000
+"""A listing of more pieces takes further requests, so it is cheaper to skip those of complete segments."""
+
 
 class WalArchive:
     """The WAL of one cluster in a store. May be used by several threads at once."""
@@ -113,6 +116,37 @@ class WalArchive:
     def tails_from(self, segment: str) -> list[tails.Piece]:
         """Return the pieces of this segment and of all later names. Raises Unavailable."""
         return list(tails.listed(self._store, segment))
+
+    def needed_tails(self, segment_size: int) -> Iterator[list[tails.Piece]]:
+        """Yield the pieces of each incomplete segment, and those of some complete ones. Raises Unavailable.
+
+        A store that refuses deletions keeps all tails, which are millions after a year.
+        """
+        since: str | None = ""
+        while since is not None:
+            listing, since, count = tails.listed(self._store, since), None, 0
+            for segment, group in groupby(listing, lambda piece: piece.segment):
+                if count >= PIECES_BEFORE_SKIP:
+                    count = 0
+                    if complete := self._last_in_row(segment, segment_size):
+                        # This sorts after all pieces of that segment.
+                        since = f"{complete}~"
+                        break
+                pieces = list(group)
+                count += len(pieces)
+                yield pieces
+
+    def _last_in_row(self, first: str, size: int) -> str:
+        """Return the last of the archived segments that follow each other from ``first`` on, or ''."""
+        last = ""
+        with contextlib.suppress(ValueError):  # without a backup, the size may be wrong
+            expected = Segment.parse(first, size)
+            for name in filter(is_segment, self.names(after=first[:-1])):
+                if name > str(expected):
+                    break
+                if name == str(expected):
+                    last, expected = name, expected.plus(1)
+        return last
 
     def read_piece(self, piece: tails.Piece) -> bytes:
         """Raises Missing, Damaged, Unavailable."""

@@ -81,7 +81,8 @@ class WalReader:
         """Return the contents in which only the sound pieces of its tail are left of this file."""
         left = dict(self.contents.tails)
         known = left.pop(name, None)
-        last = tails.last_sound(self.archive.store, self.archive.codec, name) if known else None
-        if known and last and (name not in self.contents.unreadable or last.covers < known.covers):
+        # The contents may omit the tail of a complete segment.
+        last = tails.last_sound(self.archive.store, self.archive.codec, name)
+        if last and (name not in self.contents.unreadable or (known and last.covers < known.covers)):
             left[name] = Tail(last.end, last.covers)
         return replace(self.contents, tails=left, unreadable={**self.contents.unreadable, name: problem})

@@ -8,23 +8,26 @@ import re
 import shlex
 import subprocess
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
 
 from pgarchive import backup, recovery, removal, renewal, restore, retention, switches, tails, target_search
-from pgarchive.archive import open_archive, read_contents
+from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.archived_until import archived_until
 from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.service import LISTS_EVERY, Service
 from pgarchive.choose import Target
-from pgarchive.errors import Refused
+from pgarchive.codec import codec_of
+from pgarchive.errors import Missing, Refused
 from pgarchive.history import Generation, History
-from pgarchive.names import BackupName, Timeline
+from pgarchive.names import BackupName, Segment, Timeline
 from pgarchive.ownership import heartbeat, record
-from pgarchive.store import open_store
+from pgarchive.store import StoredObject, open_store
+from pgarchive.store.directory import DirectoryStore
+from pgarchive.wal import PIECES_BEFORE_SKIP
 from tests.pgarchive.databases import place, source
 from tests.pgarchive.servers import Pod
 from tests.pgarchive.timelines import contents, full_backup, increment_on
@@ -148,6 +151,38 @@ def test_tails_have_no_storage_class_and_old_ones_cost_no_request(scripted: Scri
     archive.wal.delete_superseded_tails(segments[-1])
     assert len(proxy.calls) == before + 3
     assert [piece.segment for piece in tails.listed(archive.store)] == segments[:-1]
+
+
+class CountingStore(DirectoryStore):
+    """Counts the pieces that its listings have yielded."""
+
+    pieces = 0
+
+    def tree(self, name: str, after: str = "") -> Iterator[StoredObject]:
+        for stored in super().tree(name, after):
+            self.pieces += name == tails.DIRECTORY
+            yield stored
+
+
+def test_tails_that_were_never_deleted_are_skipped_except_those_of_incomplete_segments(tmp_path: Path) -> None:
+    segments = [Segment(timeline, number) for timeline in (1, 2) for number in range(230 * timeline, 300 * timeline)]
+    incomplete = {str(one) for one in (Segment(1, 290), Segment(1, 299), Segment(2, 599))}
+    for directory in (tails.DIRECTORY, "wal_005"):
+        (tmp_path / directory).mkdir()
+    for name in map(str, segments):
+        for end in range(1, 51):
+            (tmp_path / tails.Piece(name, 1, end, end - 1, end).name).touch()
+        if name not in incomplete:
+            (tmp_path / "wal_005" / f"{name}.lz4").touch()
+    archive = Archive(store := CountingStore(tmp_path), codec_of({}))
+    found = read_contents(archive).tails
+    assert {name: found[name].length for name in incomplete} == dict.fromkeys(incomplete, 50)
+    assert store.pieces < 3 * PIECES_BEFORE_SKIP
+
+    store.pieces = 0
+    with pytest.raises(Missing):
+        archive.wal.read(str(Segment(1, 1)), or_tail=True)
+    assert store.pieces == 1
 
 
 def fill(variables: Variables) -> None:

@@ -124,7 +124,7 @@ def _read_tail(archive: WalArchive, segment: Segment) -> tuple[bytes, str]:
         content = b""
     except Damaged as error:
         return archive.read_sound_tail(name), str(error)
-    problem = tails.broken(archive.tails_from(name)).get(name, "")
+    problem = tails.broken(list(tails.of_segment(archive.store, name))).get(name, "")
     # The pieces are deleted one by one when a living source has completed the segment.
     return content, problem if problem and not archive.has(name) else ""
 

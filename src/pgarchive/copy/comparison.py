@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
+from itertools import chain
 
 from pgarchive import retention, switches, tails, unrecorded, writers
 from pgarchive.archive import Archive, read_contents
@@ -63,7 +64,8 @@ def catch_up(
     contents = survey_backups(first, read_contents(first))
     present = Side(read_contents(copy), _backup_objects(copy.store))
     expired = retention.expire(contents, policy, datetime.now(UTC)).backups if policy else ()
-    source, wal = Side(contents, _backup_objects(first.store)), dict(_missing_wal(first, copy, present.contents))
+    source = Side(contents, _backup_objects(first.store))
+    wal = dict(_missing_wal(first, copy, contents.segment_size, present.contents))
     names = missing_objects(source, present, wanted_backups(contents, present, expired), wal)
     sizes = {name: size for objects in source.backups.values() for name, size in objects.items()}
     budget = Budget()
@@ -99,18 +101,19 @@ def _backup_objects(store: Store) -> Mapping[str, Mapping[str, int]]:
     return found
 
 
-def _missing_wal(first: Archive, copy: Archive, present: Contents) -> Iterator[tuple[str, str]]:
+def _missing_wal(first: Archive, copy: Archive, segment_size: int, present: Contents) -> Iterator[tuple[str, str]]:
     """Yield the object and the file's name of all WAL and tails that only the first archive has."""
     others = {name for name in copy.wal.names() if not is_segment(name)}
     # Before the segments, so that the segment before each tail is listed too.
-    pieces = [one for one in tails.listed(first.store) if not _has(present, one.segment, ())]
+    listed = chain.from_iterable(first.wal.needed_tails(segment_size))
+    pieces = [one for one in listed if not _has(present, one.segment, ())]
     incomplete = {piece.segment for piece in pieces}
     for stored in first.store.tree(WAL_DIRECTORY):
         file, _ = split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))
         incomplete.discard(file)
         if is_wal_file(file) and not _has(present, file, others):
             yield stored.name, file
-    copied = set(tails.listed(copy.store, min(incomplete))) if incomplete else set()
+    copied = {piece for segment in incomplete for piece in tails.of_segment(copy.store, segment)}
     incomplete -= _followed(pieces, copied)
     yield from ((piece.name, piece.segment) for piece in pieces if piece.segment in incomplete and piece not in copied)
 
