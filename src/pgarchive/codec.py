@@ -10,6 +10,7 @@ request, because anyone who can write to the bucket could have made them.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 from functools import cached_property, partial
 from itertools import chain
 
@@ -45,6 +46,10 @@ class Codec:
     def fingerprint(self) -> str:
         """The name of the key with which objects are written."""
         return _fingerprint(self._encryption)
+
+    @property
+    def key_expires(self) -> datetime | None:
+        return self._encryption.expires if self._encryption else None
 
     @property
     def is_write_only(self) -> bool:

@@ -12,6 +12,7 @@ import contextlib
 import hashlib
 import logging
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from datetime import datetime
 from pathlib import Path
 from typing import Protocol
 
@@ -41,6 +42,10 @@ class Encryption(Protocol):
     def can_decrypt(self) -> bool:
         """False for a public key."""
 
+    @property
+    def expires(self) -> datetime | None:
+        """The end of the key's validity, if it has one. The key is used afterwards too."""
+
     def has_encrypted(self, head: bytes) -> bool:
         """True if an object whose first ``HEAD`` bytes are these was encrypted with this key."""
 
@@ -55,7 +60,7 @@ class Libsodium:
 
     def __init__(self, key: bytes) -> None:
         self._key = key
-        self.can_decrypt = True
+        self.can_decrypt, self.expires = True, None
         self.fingerprint = f"libsodium:{hashlib.blake2b(b'pgarchive', key=key, digest_size=8).hexdigest()}"
 
     def has_encrypted(self, head: bytes) -> bool:

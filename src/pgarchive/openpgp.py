@@ -1,17 +1,22 @@
 """Streaming OpenPGP encryption with ``gpg``.
 
 The key is kept in a private temporary directory, which is removed when the process exits.
+
+An expired key still encrypts. It protects the data as well as before, whereas a refusal would stop archiving and fill
+the volumes. A revoked key is refused.
 """
 
 from __future__ import annotations
 
 import itertools
+import math
 import os
 import subprocess
 import tempfile
 import threading
 import weakref
 from collections.abc import Iterable, Iterator, Sequence
+from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from pathlib import Path
 
@@ -20,6 +25,8 @@ from pgarchive.openpgp_packets import literal_content
 from pgarchive.store import CHUNK
 
 _QUIET = ("--batch", "--quiet", "--no-tty", "--pinentry-mode", "loopback")
+MARGIN = timedelta(minutes=1)
+"""Time before a key's expiry from which gpg gets an earlier clock."""
 
 
 class OpenPgp:
@@ -59,10 +66,29 @@ class OpenPgp:
         return [after[9] for line, after in itertools.pairwise(lines) if line[0] == "pub" and after[0] == "fpr"]
 
     @cached_property
-    def _key_ids(self) -> Sequence[str]:
-        """The IDs of the recipients' keys and subkeys, a primary key first."""
+    def _listing(self) -> Sequence[Sequence[str]]:
+        """The fields of the recipients' keys, each followed by those of its subkeys."""
         lines = (line.split(":") for line in self._run("--with-colons", "--list-keys", *self._recipients).splitlines())
-        return [line[4] for line in lines if line[0] in ("pub", "sub")]
+        return [line for line in lines if line[0] in ("pub", "sub")]
+
+    @cached_property
+    def _key_ids(self) -> Sequence[str]:
+        return [line[4] for line in self._listing]
+
+    @cached_property
+    def expires(self) -> datetime | None:
+        """The time at which a recipient's primary key, or its last key for encryption, expires."""
+        ends: list[float] = []
+        limit = math.inf
+        for kind, validity, *fields in self._listing:
+            end, capabilities = float(fields[4] or math.inf), fields[9]
+            if kind == "pub":
+                limit = end
+                ends.append(0)
+            if "e" in capabilities and validity != "r":
+                ends[-1] = max(ends[-1], min(end, limit))
+        first = min(ends, default=0)
+        return datetime.fromtimestamp(first, UTC) if 0 < first < math.inf else None
 
     @property
     def fingerprint(self) -> str:
@@ -80,9 +106,11 @@ class OpenPgp:
     def encrypt(self, content: Iterable[bytes]) -> Iterator[bytes]:
         recipients = [word for key in self._recipients for word in ("--recipient", key)]
         # The content is compressed already.
-        return self._stream(
-            "END_ENCRYPTION", ["--trust-model", "always", "--compress-algo", "none", *recipients, "--encrypt"], content
-        )
+        options = ["--trust-model", "always", "--compress-algo", "none"]
+        if self.expires and datetime.now(UTC) > (valid := self.expires - MARGIN):
+            clock = f"{valid.timestamp():.0f}!"
+            options += ["--faked-system-time", clock, "--ignore-time-conflict", "--ignore-valid-from"]
+        return self._stream("END_ENCRYPTION", [*options, *recipients, "--encrypt"], content)
 
     def decrypt(self, content: Iterable[bytes]) -> Iterator[bytes]:
         return literal_content(self._stream("DECRYPTION_OKAY", ["--output", "-", "--unwrap", "--decrypt"], content))
@@ -115,6 +143,8 @@ class OpenPgp:
                 raise feeder.error
             complaints.seek(0)
             lines = complaints.read().decode(errors="replace").splitlines()
+            if any(line.startswith("[GNUPG:] INV_RECP") for line in lines):
+                raise ConfigurationError("WALG_PGP_KEY", "is revoked, or has no key for encryption", "change the key")
             if process.returncode or f"[GNUPG:] {success}" not in lines:
                 said = [line for line in lines if not line.startswith("[GNUPG:]")]
                 raise Damaged("; ".join(said) or "gpg: the message is incomplete")

@@ -18,12 +18,13 @@ def gpg(home: Path, *arguments: str, content: bytes = b"") -> bytes:
 
 
 @contextmanager
-def keyring(home: Path) -> Iterator[Path]:
+def keyring(home: Path, created: str = "", lifetime: str = "never") -> Iterator[Path]:
     """Create one key, which has a pass phrase."""
     require("gpg")
     # Without this, the agent spends seconds calibrating its passphrase hashing.
     (home / "gpg-agent.conf").write_text("s2k-count 65536\n")
-    gpg(home, "--quick-generate-key", RECIPIENT, "future-default", "default", "never")
+    clock = ["--faked-system-time", f"{created}!"] if created else []
+    gpg(home, *clock, "--quick-generate-key", RECIPIENT, "future-default", "default", lifetime)
     try:
         yield home
     finally:

@@ -6,6 +6,7 @@ import base64
 import random
 import shutil
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -130,6 +131,23 @@ def test_a_pgp_key_that_cannot_be_read_is_named() -> None:
     require("gpg")
     with pytest.raises(ConfigurationError, match="WALG_PGP_KEY cannot be read by gpg"):
         codec_of({"WALG_PGP_KEY": "no key"})
+
+
+def test_an_expired_pgp_key_still_encrypts_and_a_revoked_one_is_named(tmp_path_factory: pytest.TempPathFactory) -> None:
+    with keyring(tmp_path_factory.mktemp("old"), created="20240101T000000", lifetime="2y") as old:
+        variables = secret_key(old)
+        (certificate,) = (old / "openpgp-revocs.d").iterdir()
+        gpg(old, "--import", content=certificate.read_bytes().replace(b":-----BEGIN", b"-----BEGIN"))
+        revoked = codec_of({"WALG_PGP_KEY": gpg(old, "--armor", "--export").decode()})
+    codec = codec_of(variables)
+    assert codec.key_expires == datetime(2025, 12, 31, tzinfo=UTC)
+    assert b"".join(codec.decode("name.lz4", codec.encode([b"content"]))) == b"content"
+    with pytest.raises(ConfigurationError, match="WALG_PGP_KEY is revoked"):
+        b"".join(revoked.encode([b"content"]))
+
+
+def test_a_key_without_an_end_never_expires(keys: dict[str, str]) -> None:
+    assert codec_of(keys).key_expires is None
 
 
 def test_encryption_is_switched_on_in_an_archive_that_is_in_use(tmp_path: Path) -> None:

@@ -33,7 +33,7 @@
 ``full_because``
     why the newest base backup is full although an incremental one was due
 ``settings``
-    invalid backup variables, and the fallback for each
+    invalid backup variables, and the fallback for each; an encryption key that expires
 ``progress``
     progress of the base backup that this member is taking
 ``unsaved``, ``tried``

@@ -76,6 +76,8 @@ GRACE_PERIOD = timedelta(minutes=15)
 """Time that the primary waits for a replica to start. A backup that uploads nothing for this long is abandoned."""
 SOON = timedelta(minutes=1)
 CHECK_INTERVAL = timedelta(hours=1)
+KEY_WARNING = timedelta(days=30)
+"""Time before the expiry of the encryption key from which the status names it."""
 MAX_LAG = 64 << 20
 """Maximum lag of a replica that takes a backup, in bytes."""
 HELD = "Some expired backups stay, because a restore holds them"
@@ -221,9 +223,20 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         remaining, kept = expire(archive, found.contents, settings.retained)
         kept = ". ".join(filter(None, (kept, expire_earlier_versions(variables, remaining, settings.retained))))
         found = replace(found, contents=remaining)
-    archive_status.record_backups(data, found.for_status, request, settings=settings.problem, kept=kept)
+    problems = ". ".join(filter(None, (settings.problem, key_warning(archive.codec.key_expires, datetime.now(UTC)))))
+    archive_status.record_backups(data, found.for_status, request, settings=problems, kept=kept)
     # A primary that was restarting may still have a gap, and no promotion follows that would check it again.
     return min(plan.next_check, datetime.now(UTC) + (SOON if found.is_down else CHECK_INTERVAL))
+
+
+def key_warning(expires: datetime | None, now: datetime) -> str:
+    """Describe an encryption key that has expired or will soon, or return ''."""
+    if expires is None or expires > now + KEY_WARNING:
+        return ""
+    return (
+        f"WALG_PGP_KEY {'expires' if expires > now else 'has expired'} on {expires:%Y-%m-%d}; pgherd keeps encrypting "
+        "with it. To fix: extend the key and its subkeys in the Secret, and then delete the pods one at a time"
+    )
 
 
 def _upload_records(archive: Archive, data: Path) -> None:

@@ -25,6 +25,7 @@ from pgherd_instance.jobs.backup.base_backups import (
     choose_member,
     decide,
     duty_of,
+    key_warning,
     settings_of,
 )
 from pgherd_instance.jobs.backup.continuity import UnarchivedWal, has_gap
@@ -266,3 +267,10 @@ def test_a_check_that_finds_the_same_changes_no_tag(tmp_path: Path) -> None:
     before = archive_status.tag(data)
     archive_status.record_backups(data, Check(contents([full_backup(2)], range(9)), began=time_of(9)))
     assert (archive_status.tag(data), before["overdue"]) == (before, False)
+
+
+def test_a_key_is_named_a_month_before_it_expires() -> None:
+    now = datetime(2027, 1, 5, tzinfo=UTC)
+    assert key_warning(None, now) == key_warning(now + timedelta(days=31), now) == ""
+    assert key_warning(now + timedelta(days=29), now).startswith("WALG_PGP_KEY expires on 2027-02-03; pgherd keeps")
+    assert key_warning(now - timedelta(days=1), now).startswith("WALG_PGP_KEY has expired on 2027-01-04")
