@@ -23,6 +23,7 @@ from pgarchive.wal import WalArchive
 
 FIELD = "spec.backup.copy"
 _OF_A_STORE = re.compile(r"(AWS|AZURE|GOOGLE|GCS|WALG_S3|WALE_S3)_\w+|WAL[GE]_\w+_PREFIX")
+_SECRET = re.compile(r"(AWS|AZURE|GOOGLE)_\w+_(KEY|SECRET|SAS_TOKEN)")
 
 
 def variables_of(first: Mapping[str, str]) -> Mapping[str, str]:
@@ -91,6 +92,8 @@ def explain(error: Exception, copy: Mapping[str, str]) -> str:
     if "set AWS_REGION" in str(error):
         # That variable is the first store's.
         return str(error).replace("AWS_REGION", f"{FIELD}.region")
+    if isinstance(error, Refused) and not any(map(_SECRET.fullmatch, copy)):
+        return f"{error}. To fix: give the pods' identity access to that store, or set {FIELD}.secretName"
     if isinstance(error, Refused):
         return f"{error}. To fix: check the credentials in {FIELD}.secretName, and then delete the pods one at a time"
     return f"{error}. To fix: check that store, {FIELD}.destination and {FIELD}.endpoint"

@@ -8,6 +8,7 @@ Differences from Spilo:
 
 * All variables of a store are passed on, not just a selection.
 * An archive in the cluster's own bucket needs no separate credentials, so a clone needs only a name.
+* Any other archive without credentials uses the pod's workload identity, with its own role if it names one.
 * A custom endpoint disables S3 server-side encryption unless it is requested.
 * An explicit addressing style takes precedence.
 * The operator can set the Azure container.
@@ -15,6 +16,7 @@ Differences from Spilo:
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Mapping
 from pathlib import Path
@@ -61,6 +63,8 @@ _IDENTITY = re.compile(
     r"|GOOGLE_(APPLICATION_CREDENTIALS|SERVICE_ACCOUNT\w*)"
 )
 """Variables with credentials."""
+_ROLE = re.compile(r"AWS_ROLE_\w+|AZURE_(CLIENT|TENANT)_ID")
+"""Those of them that only name an identity. Without a token, a client would use the node's."""
 _ADDRESS = re.compile(r"(AWS|AZURE|GOOGLE|GCS)_\w+|WALG_S3_CA_CERT_FILE|WAL[EG]_S3_ENDPOINT")
 """Variables with a store's address or credentials."""
 _OF_THE_DATA = re.compile(
@@ -74,6 +78,8 @@ _WORKLOAD_IDENTITIES = (
     ("AZURE_FEDERATED_TOKEN_FILE", "AZURE_CLIENT_ID", "AZURE_TENANT_ID"),
 )
 """Variables with which a cloud gives the pod an identity."""
+_TOKEN_SERVICES = ("AWS_ENDPOINT_URL_STS", "AWS_STS_ENDPOINT", "AZURE_AUTHORITY_HOST")
+_GOOGLE_FILE = "GOOGLE_APPLICATION_CREDENTIALS"
 _DIRECTIONS = "north|south|east|west|central|northeast|northwest|southeast|southwest"
 _REGION = re.compile(rf"(?<![a-z0-9])(?:af|ap|ca|cn|eu|il|me|mx|sa|us|us-gov)-(?:{_DIRECTIONS})-\d(?!\d)")
 
@@ -112,6 +118,8 @@ def variables(environment: Environment, archive: str, version: str) -> Mapping[s
     is_by_name = prefix not in given.values() and not given.get("WAL_BUCKET_SCOPE_SUFFIX")
     if archive != OWN and _is_in_own_bucket(environment, prefix, version):
         given = {**_inherited(own, given), **given}
+    if archive != OWN:
+        given = _with_pod_identity(environment, given)
     # Earlier keys only read, so they suit a source in any place.
     given = {**{key: value for key, value in own.items() if key.startswith(EARLIER_KEY)}, **given}
     found = _passed_on(environment, given, name, prefix)
@@ -144,7 +152,7 @@ def _of_copy(environment: Environment, version: str) -> Mapping[str, str]:
     name, root = f"WALG_{kind}_PREFIX", f"{scheme}://{bucket}"
     if bucket.partition("/")[0] == ON_THIS_MACHINE and (folder := environment.variables.get(BUCKETS_DIRECTORY)):
         name, root = "WALG_FILE_PREFIX", folder + bucket.removeprefix(ON_THIS_MACHINE)
-    given = {**given, **_shared_with_copy(own, given)}
+    given = _with_pod_identity(environment, {**given, **_of_the_data(own)})
     if name == "WALG_S3_PREFIX" and own.get("WALG_S3_SSE") == first.get("WALG_S3_SSE") == "AES256":
         # A store with an endpoint encrypts only on request. Google and Azure always do.
         given = {"WALG_S3_SSE": "AES256", **given}
@@ -158,15 +166,36 @@ def _of_cloned_copy(environment: Environment) -> Mapping[str, str]:
     """Return the variables of a clone whose source is a copy. ``CLONE_COPY_…`` replace all other ``CLONE_…``."""
     given, own = _given(environment.variables, CLONE + COPY), _given(environment.variables, OWN)
     name = next((name for name in _PREFIXES if given.get(name)), "")
-    return _passed_on(environment, {**_shared_with_copy(own, given), **given}, name, given[name]) if name else {}
+    given = _with_pod_identity(environment, {**_of_the_data(own), **given})
+    return _passed_on(environment, given, name, given[name]) if name else {}
 
 
-def _shared_with_copy(own: Mapping[str, str], given: Mapping[str, str]) -> Mapping[str, str]:
-    """Return the keys, and the pod's identity unless the copy has credentials. No address or secret is shared."""
-    shared = [name for name in own if _OF_THE_DATA.fullmatch(name)]
-    if not any(_IDENTITY.fullmatch(name) and value for name, value in given.items()):
-        shared += [name for names in _WORKLOAD_IDENTITIES if all(map(own.get, names)) for name in names]
-    return {name: own[name] for name in shared}
+def _of_the_data(own: Mapping[str, str]) -> Mapping[str, str]:
+    return {name: value for name, value in own.items() if _OF_THE_DATA.fullmatch(name)}
+
+
+def _with_pod_identity(environment: Environment, given: Mapping[str, str]) -> Mapping[str, str]:
+    """Add the pod's workload identity to another archive's variables, unless they have credentials of their own.
+
+    A role among them replaces the pod's, and uses the pod's token. No secret of the cluster's own store is added.
+    """
+    if any(_IDENTITY.fullmatch(name) and not _ROLE.fullmatch(name) and value for name, value in given.items()):
+        return given
+    pod = environment.variables
+    usable = (names for names in _WORKLOAD_IDENTITIES if all(given.get(name) or pod.get(name) for name in names))
+    shared = [name for names in usable for name in names]
+    shared += _TOKEN_SERVICES if shared else ()
+    if pod.get(_GOOGLE_FILE) and _is_federation(environment.paths.real(pod[_GOOGLE_FILE])):
+        shared.append(_GOOGLE_FILE)
+    return {**given, **{name: pod[name] for name in shared if pod.get(name) and not given.get(name)}}
+
+
+def _is_federation(file: Path) -> bool:
+    """True if Google's file of credentials only says how to exchange the pod's token. Other kinds contain a key."""
+    try:
+        return bool(json.loads(file.read_text())["type"] == "external_account")
+    except (OSError, ValueError, KeyError, TypeError):
+        return False
 
 
 def cluster(environment: Environment) -> record.Cluster:

@@ -127,6 +127,48 @@ def test_the_identity_of_a_source_is_not_mixed_with_the_clusters_own() -> None:
     assert "AWS_ACCESS_KEY_ID" not in source
 
 
+POD_IDENTITY = {
+    "AWS_CONTAINER_CREDENTIALS_FULL_URI": "http://127.0.0.1:9",
+    "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE": "/var/run/token",
+}
+WORKLOAD = {"AZURE_CLIENT_ID": "pod", "AZURE_TENANT_ID": "tenant", "AZURE_FEDERATED_TOKEN_FILE": "/var/run/token"}
+ELSEWHERE = {
+    "s3": {"WAL_S3_BUCKET": "far"},
+    "azure": {"WAL_AZ_CONTAINER": "far", "AZURE_STORAGE_ACCOUNT": "far"},
+    "gs": {"WAL_GS_BUCKET": "far"},
+}
+
+
+def options_of(archive: str, kind: str, pod: dict[str, str], **given: str) -> dict[str, Any]:
+    """Return the client's options for an archive in another bucket."""
+    place = {**ELSEWHERE[kind], "SCOPE": "old", "WAL_BUCKET_SCOPE_SUFFIX": f"/{UID}", **given}
+    other = {archive + name: value for name, value in place.items()}
+    return dict(locate(found(archive, WAL_S3_BUCKET="near", **pod, **other)).options)
+
+
+@pytest.mark.parametrize("archive", [COPY, CLONE, STANDBY])
+def test_another_bucket_gets_the_token_of_the_pod_and_keeps_its_own_role(archive: str) -> None:
+    token = {"web_identity_token_file": "/var/run/token"}
+    assert options_of(archive, "s3", IRSA).items() >= {"role_arn": "arn:role", **token}.items()
+    assert options_of(archive, "s3", IRSA, AWS_ROLE_ARN="far").items() >= {"role_arn": "far", **token}.items()
+    assert options_of(archive, "s3", POD_IDENTITY)["container_authorization_token_file"] == "/var/run/token"
+    assert token.keys().isdisjoint(options_of(archive, "s3", IRSA, AWS_ACCESS_KEY_ID="a", AWS_SECRET_ACCESS_KEY="b"))
+
+    azure = options_of(archive, "azure", {**WORKLOAD, "AZURE_AUTHORITY_HOST": "https://login"}, AZURE_CLIENT_ID="far")
+    assert (azure["credential_type"], azure["client_id"], azure["tenant_id"]) == ("workload_identity", "far", "tenant")
+    assert azure["authority_host"] == "https://login"
+    assert options_of(archive, "azure", {}, AZURE_CLIENT_ID="far")["credential_type"] == "managed_identity"
+
+
+@pytest.mark.parametrize("archive", [COPY, CLONE, STANDBY])
+def test_another_bucket_gets_googles_federation_but_no_key(archive: str, tmp_path: Path) -> None:
+    pod = {"GOOGLE_APPLICATION_CREDENTIALS": str(file := tmp_path / "google.json")}
+    file.write_text('{"type": "external_account"}')
+    assert options_of(archive, "gs", pod) == {"application_credentials": str(file)}
+    file.write_text('{"type": "service_account"}')
+    assert options_of(archive, "gs", pod) == {}
+
+
 def test_a_source_at_azure_is_in_the_clusters_container() -> None:
     account = {"AZURE_STORAGE_ACCOUNT": "acme", "CLONE_AZURE_STORAGE_ACCOUNT": "acme", "AZURE_CLIENT_ID": "id"}
     source = variables(parse({**A, **account, "WAL_AZ_CONTAINER": "wal", "CLONE_SCOPE": "old"}), CLONE, "17")
