@@ -21,9 +21,11 @@ DEFAULT_REGION = "us-east-1"
 ENDPOINTS = ("AWS_ENDPOINT", "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
 """Variables with the address of an S3 store. The first that is set counts."""
 _AMAZON = re.compile(
-    r"\bs3(?:-fips|-accelerate)?(?:\.dualstack)?(?:[.-]([a-z]{2}(?:-[a-z]+)+-\d))?\.(?:vpce\.)?amazonaws\.com(?:\.cn)?$"
+    r"\bs3(?:-fips|-accelerate)?(?:\.dualstack)?(?:[.-]([a-z]{2,4}(?:-[a-z]+)+-\d))?"
+    r"\.(?:vpce\.)?amazonaws\.(?:com|com\.cn|eu)$"
 )
-_CHINA = "amazonaws.com.cn"
+_PARTITIONS = {"cn": "amazonaws.com.cn", "eusc": "amazonaws.eu"}
+"""First word of a region → its domain, for China and the European Sovereign Cloud."""
 
 # obstore would read most of these variables itself, but only from the environment of the process. Not every program
 # that uses the archive has them there.
@@ -153,10 +155,10 @@ def _s3(variable: str, variables: Variables) -> Location:
     options = _given(variables, {**{option: f"AWS_{option.upper()}" for option in _AWS}, **_AWS_OTHER_NAMES})
     endpoint, path_style = _s3_endpoint(variables)
     region = options.setdefault("region", _region_of(endpoint) or DEFAULT_REGION)
-    if str(region).startswith("cn-"):
-        options.setdefault("aws_endpoint_url_sts", f"https://sts.{region}.{_CHINA}")
+    if domain := _PARTITIONS.get(str(region).partition("-")[0]):
+        options.setdefault("aws_endpoint_url_sts", f"https://sts.{region}.{domain}")
         if not endpoint:
-            endpoint, path_style = f"https://s3.{region}.{_CHINA}", "." in bucket
+            endpoint, path_style = f"https://s3.{region}.{domain}", "." in bucket
     client: dict[str, str | bool] = {}
     # A dot in the name would not match the certificate of *.s3.amazonaws.com.
     options["virtual_hosted_style_request"] = not path_style and (bool(endpoint) or "." not in bucket)

@@ -198,6 +198,11 @@ def test_sovereign_clouds() -> None:
     china = locate({**S3, "AWS_REGION": "cn-north-1"}).options
     assert china["endpoint"] == "https://bucket.s3.cn-north-1.amazonaws.com.cn"
     assert china["aws_endpoint_url_sts"] == "https://sts.cn-north-1.amazonaws.com.cn"
+    for given in ({"AWS_REGION": "eusc-de-east-1"}, {"AWS_ENDPOINT": "https://s3.eusc-de-east-1.amazonaws.eu"}):
+        europe = locate({**S3, **given}).options
+        assert str(europe["endpoint"]).endswith("s3.eusc-de-east-1.amazonaws.eu")
+        assert europe["aws_endpoint_url_sts"] == "https://sts.eusc-de-east-1.amazonaws.eu"
+        assert (europe["region"], europe["checksum_algorithm"]) == ("eusc-de-east-1", "SHA256")
 
 
 def test_the_region_may_be_part_of_the_address() -> None:

@@ -81,7 +81,7 @@ _WORKLOAD_IDENTITIES = (
 _TOKEN_SERVICES = ("AWS_ENDPOINT_URL_STS", "AWS_STS_ENDPOINT", "AZURE_AUTHORITY_HOST")
 _GOOGLE_FILE = "GOOGLE_APPLICATION_CREDENTIALS"
 _DIRECTIONS = "north|south|east|west|central|northeast|northwest|southeast|southwest"
-_REGION = re.compile(rf"(?<![a-z0-9])(?:af|ap|ca|cn|eu|il|me|mx|sa|us|us-gov)-(?:{_DIRECTIONS})-\d(?!\d)")
+_REGION = re.compile(rf"(?<![a-z0-9])(?:af|ap|ca|cn|eu|eusc-de|il|me|mx|sa|us|us-gov)-(?:{_DIRECTIONS})-\d(?!\d)")
 
 
 def directory(environment: Environment, archive: str) -> Path:

@@ -222,6 +222,7 @@ def test_the_schedule_reaches_the_backup_program() -> None:
     [
         ("wal-eu-central-1-live", "eu-central-1"),
         ("wal-us-gov-west-1", "us-gov-west-1"),
+        ("wal-eusc-de-east-1", "eusc-de-east-1"),
         ("ferry-backups-3-prod", None),
         ("neu-west-1-town", None),
     ],
