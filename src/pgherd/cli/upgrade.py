@@ -56,7 +56,7 @@ SELECT 'the logical replication slot ' || slot_name || ' is lost, or returns to 
        || 'Resynchronize its consumer'
 FROM pg_replication_slots WHERE database = current_database() AND NOT temporary AND slot_name !~ '^pgherd_'
 UNION ALL
-SELECT 'the unlogged tables of database ' || current_database() || ' are empty if the previous data was a replica''s'
+SELECT 'the unlogged tables of database ' || current_database() || ' are empty'
 FROM pg_class WHERE relpersistence = 'u' AND relkind = 'r' HAVING count(*) > 0
 """
 """What a rollback with a loss does not return as it was at the switch."""
@@ -90,6 +90,9 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
         if not names:
             output.say(f"no cluster in {session.namespace} is older than PostgreSQL {target.version}")
             return
+        if not target.logical:
+            # Patroni starts the new version in recovery, as after each restart of a pod.
+            output.note("Unlogged tables will be empty.")
         if not target.only_check:
             for each in names:
                 await _preview(session, each, target)

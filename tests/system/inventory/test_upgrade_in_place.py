@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
@@ -13,7 +14,7 @@ from tests.support.host.releases import VERSION_0_4
 from tests.support.platform.clusters import Cluster, plain
 from tests.support.platform.platforms import Platform, eventually, platform
 from tests.support.servers.preloaded_extensions import using_extended
-from tests.system.e2e.commands import command, done, pgherd
+from tests.system.e2e.commands import command, pgherd
 from tests.system.inventory.fixture import Fixture
 from tests.system.inventory.inventory import take
 from tests.system.inventory.parts import Part, select
@@ -41,6 +42,14 @@ def installed(
         yield place, cluster, fixture
 
 
+def question(place: Platform, *words: str) -> str:
+    end = subprocess.run(
+        [*place.program, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+    )
+    assert "No terminal to ask on" in " ".join(end.stderr.split()), end.stdout + end.stderr
+    return end.stdout + end.stderr
+
+
 def check(place: Platform, cluster: Cluster) -> str:
     end = pgherd(place, "upgrade", cluster.name, "--to", TARGET, "--check")
     return " ".join((end.stdout + end.stderr).split())
@@ -57,15 +66,16 @@ def test_an_upgrade_and_its_rollback(major: int) -> None:
             cluster.wait_settled()
         fixture.consume(of_cluster(cluster))
         before = take(of_cluster(cluster))
+        said = question(place, "upgrade", cluster.name, "--to", TARGET)
         command(place, "upgrade", cluster.name, "--to", TARGET)
-        way.judge(before, take(of_cluster(cluster)), "")
+        way.judge(before, take(of_cluster(cluster)), said)
 
         fixture.feed(of_cluster(cluster))
         assert fixture.change(of_cluster(cluster)) == []
         assert all(rows == [2] for rows in fixture.consume(of_cluster(cluster)).values())
         assert cluster.condition("ReplicationSlots").get("reason") != "SlotLost"
         received = {key: value for key, value in take(of_cluster(cluster)).items() if RECEIVED.match(key)}
-        said = done(place, "upgrade", cluster.name, "--back", "--dry-run")
+        said = question(place, "upgrade", cluster.name, "--back")
         command(place, "upgrade", cluster.name, "--back")
         ROLLBACK.judge({**before, **received}, take(of_cluster(cluster)), said)
 

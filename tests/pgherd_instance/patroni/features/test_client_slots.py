@@ -72,6 +72,7 @@ def test_a_restart_keeps_the_slot_of_a_client(pods: Pods) -> None:
     pod.ended()
     pod.start()
     wait("it leads again", pod.is_primary, pod)
+    pod.wait_for_cycles(1)
     pod.configure({"slots": None})
     wait("only the declared slot is dropped", lambda: pod.sql(SLOTS) == "own", pod)
     assert consume(pod, "own") == [1]

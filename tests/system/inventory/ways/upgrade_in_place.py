@@ -5,11 +5,18 @@ from __future__ import annotations
 from tests.system.inventory.expectations import Differs, Refuses, Way
 
 RESYNCHRONIZE = "Consumers of logical slots need a new snapshot."
+UNLOGGED = Differs("unlogged", "Unlogged tables are empty.", "Unlogged tables will be empty", "^(ROWS|NEXT VALUE) ")
+STATISTICS = r"VIEW metric_helpers\.pg_stat_statements$|ACL public\.FUNCTION pg_stat_statements_reset\("
+"""pgherd's own view and privileges follow the new version of this extension."""
 
-UPGRADE = Way("Upgrade in place, from PostgreSQL 17 or later", "upgrades.md#in-place")
+UPGRADE = Way(
+    "Upgrade in place, from PostgreSQL 17 or later", "upgrades.md#in-place", differs=(UNLOGGED,), machinery=STATISTICS
+)
 UPGRADE_FROM_16 = Way(
     "Upgrade in place, from PostgreSQL 16 or earlier",
     "upgrades.md#in-place",
+    differs=(UNLOGGED,),
+    machinery=STATISTICS,
     refuses=tuple(Refuses(part, f"slot inv_{part} would be lost") for part in ("declared", "undeclared")),
 )
 ROLLBACK = Way(
