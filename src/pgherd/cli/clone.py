@@ -19,7 +19,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.cli.psql import primary
-from pgherd.cli.restore import report_copy
+from pgherd.cli.restore import announce_copy, report_copy
 from pgherd.client.manifests.apply import as_new, change, send
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.queries import rows
@@ -101,6 +101,7 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
             raise _name_is_taken(session, name, present)
         planned = NewClone(new, until, timestamp, options.is_writable, options.backup, has_logins=options.is_writable)
         manifest = await plan_clone(session, name, planned)
+        announce_copy(manifest)
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return

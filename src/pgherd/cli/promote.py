@@ -31,6 +31,7 @@ from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.members import Member, PatroniCluster
 from pgherd.facts.replication_reports import data_age, replication_fault
 from pgherd.facts.unknown import Unknown
+from pgherd.fields.copies import EMPTY_UNLOGGED, NEW_SLOTS
 from pgherd.patroni.answers import view_of_pods
 from pgjobs.keys import PROMOTION_NEEDS, SOURCE_IS_GONE
 from pgjobs.older_servers import TAG, harms, parse_version, promotion_refusal
@@ -60,6 +61,7 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
         data = await _data_age(session, members) + changed_parameters(members.view)
         edit = _source_edit(session, seen, None)
         edit.announce(output.warn)
+        output.note(f"{EMPTY_UNLOGGED} {NEW_SLOTS}")
         confirm(f"Promote the standby cluster {session.namespace}/{name} on {session.server}? {data}{warning}", yes=yes)
         if yes:
             output.note(data, style="yellow")  # no question was shown
@@ -192,7 +194,7 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             output.warn(warning)
         confirm(
             f"Promote {other} and make {session.namespace}/{name} on {session.server} its standby? Writes pause for"
-            f" several seconds.{await tenant_warning(session, name)}",
+            f" several seconds. {EMPTY_UNLOGGED} {NEW_SLOTS}{await tenant_warning(session, name)}",
             yes=yes,
         )
         again = f"pgherd switchover {name} --to-cluster {other} -n {session.namespace}"

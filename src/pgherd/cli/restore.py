@@ -34,7 +34,9 @@ from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.facts.replication import COPY_SWITCHES
+from pgherd.fields.copies import EMPTY_UNLOGGED, NEW_PASSWORDS, NO_OTHER_PASSWORDS
 from pgherd.kube.resources import POSTGRESQLS
+from pgjobs.remote_access import CLEAR_PASSWORDS
 
 
 @dataclass(frozen=True)
@@ -65,10 +67,10 @@ def what_is_off(copy: Object) -> str:
     name = copy["metadata"]["name"]
     if has_switches(copy):
         return (
-            f"{name} runs Spilo, so these parameters keep its subscriptions and the jobs of TimescaleDB and of pg_cron "
-            f"1.6 or later off: {', '.join(COPY_SWITCHES)}. Other schedulers run, and foreign tables and dblink reach "
-            "the same servers as in the source. Before you remove the parameters, "
-            "disable the subscriptions, which name their source's slots"
+            f"{name} has none of its source's slots. It runs Spilo, so these parameters keep its subscriptions and "
+            f"the jobs of TimescaleDB and of pg_cron 1.6 or later off: {', '.join(COPY_SWITCHES)}. Other schedulers "
+            "run, and foreign tables and dblink reach the same servers as in the source. Before you remove the "
+            "parameters, disable the subscriptions, which name their source's slots"
         )
     return (
         f"{name} has none of its source's slots, and starts with subscriptions, scheduled jobs, foreign tables and "
@@ -76,15 +78,22 @@ def what_is_off(copy: Object) -> str:
     )
 
 
+def announce_copy(copy: Object) -> None:
+    """Print what will differ from the source in a copy of its files."""
+    output.note(what_is_off(copy))
+    clears = not has_switches(copy) and any(one["name"] == CLEAR_PASSWORDS for one in copy["spec"].get("env") or ())
+    output.note(" ".join([EMPTY_UNLOGGED, NEW_PASSWORDS, *([NO_OTHER_PASSWORDS] if clears else [])]))
+
+
 async def report_copy(session: Session, name: str) -> None:
-    """Print the last commit of the copy, and what the operator found turned off, or else what a copy starts without."""
+    """Print the last commit of the copy, and what the operator found turned off."""
     copy = await find(session, name)
     conditions = conditions_of(copy)
     if recovered := conditions.get(ConditionType.RECOVERED):
         output.note(recovered["message"])
     condition = conditions.get(ConditionType.ISOLATED, {})
-    is_complete = "message" in condition and not has_switches(copy)
-    output.note(condition["message"] if is_complete else what_is_off(copy))
+    if "message" in condition and not has_switches(copy):
+        output.note(condition["message"])
 
 
 async def restore(invocation: Invocation, name: str, options: Restore) -> None:
@@ -104,6 +113,7 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
         )
         manifest = await inherit(session, with_backup(manifest, options.backup, content), source)
         manifest = await for_its_image(session, manifest, name)
+        announce_copy(manifest)
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return

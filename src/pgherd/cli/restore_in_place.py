@@ -20,6 +20,7 @@ from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.client.waiting import attempts
 from pgherd.errors import PgherdError
+from pgherd.fields.copies import EMPTY_UNLOGGED, NEW_SLOTS
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
 
 STARTS_WITHIN, PAUSE = 60.0, 1.0
@@ -44,6 +45,7 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
             f"The primary keeps the current data: pgherd restore {name} --back rolls back to it, --confirm deletes it."
         )
         output.note(f"Subscriptions will be disabled; pgherd status {name} then lists them, and how to resume them.")
+        output.note(f"{EMPTY_UNLOGGED} {NEW_SLOTS}")
         edit = ManifestEdit(session, source, {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}})
         if left_out:
             edit.announce(output.warn)

@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 
+from pgherd.fields.copies import EMPTY_UNLOGGED
+
 
 class Queueing(Enum):
     """When an operation runs, relative to the others of its cluster."""
@@ -67,7 +69,7 @@ KINDS: Mapping[str, OperationKind] = {
     "Switchover": OperationKind(
         "A replica becomes the primary without data loss.",
         {"to": "the new leader, by default the best candidate"},
-        consequence="Sessions on the primary are disconnected, and writes pause for a few seconds.",
+        consequence=f"Sessions on the primary are disconnected, and writes pause for a few seconds. {EMPTY_UNLOGGED}",
         restarts="Restarts the old primary as a replica. Rolling updates, drains and scaling down also switch over.",
         disturbs=True,
         button="Switch over",
@@ -210,7 +212,10 @@ KINDS: Mapping[str, OperationKind] = {
     ),
     "Move": OperationKind(
         "Each member gets a new volume with the class and size in the manifest.",
-        consequence="Each member in turn copies the data to a new volume. Writes pause once, for a few seconds.",
+        consequence=(
+            "Each member in turn copies the data to a new volume. Writes pause once, for a few seconds."
+            f" {EMPTY_UNLOGGED}"
+        ),
         restarts="Recreates each pod whose volume has the wrong storage class or is too large.",
         disturbs=True,
         runs_once=True,

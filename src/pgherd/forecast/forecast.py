@@ -26,6 +26,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import fields
 from pgherd.forecast.durations import NOTHING_MEASURED, START_OF_A_POD, Durations
 from pgherd.forecast.effects import take_effects
+from pgherd.forecast.first_data import first_data_notes
 from pgherd.forecast.migrations import finish_migrations
 from pgherd.forecast.simulation import settle
 from pgherd.forecast.world import PASS, World
@@ -70,12 +71,13 @@ class Forecast:
     """The predicted steps, in order.
 
     ``blocked`` lists the changes that are still held back at the end. ``unforeseen`` describes the gaps in the
-    forecast, and is empty if the forecast is complete.
+    forecast, and is empty if the forecast is complete. ``first_data`` says how a new copy differs from its source.
     """
 
     steps: tuple[ForecastStep, ...]
     blocked: tuple[Blocked, ...] = ()
     unforeseen: tuple[str, ...] = ()
+    first_data: tuple[str, ...] = ()
 
     @property
     def changes(self) -> tuple[ForecastStep, ...]:
@@ -86,7 +88,7 @@ class Forecast:
     def notes(self) -> tuple[str, ...]:
         """Notes on the steps, without duplicates."""
         resizes = (item.step for item in self.steps if isinstance(item.step, ResizePod))
-        return tuple(dict.fromkeys(note for step in resizes for note in step.notes))
+        return (*self.first_data, *dict.fromkeys(note for step in resizes for note in step.notes))
 
     @property
     def seconds(self) -> float:
@@ -115,7 +117,8 @@ def forecast(
         raise observed.manifest
     if not isinstance(observed.manifest, Postgresql):
         return Forecast(())
-    return until_settled(World(observed, observed.manifest, config, now), measured, checkpoint)
+    ahead = until_settled(World(observed, observed.manifest, config, now), measured, checkpoint)
+    return replace(ahead, first_data=first_data_notes(observed, observed.manifest, config))
 
 
 def until_settled(

@@ -180,6 +180,26 @@ def test_a_new_cluster_takes_as_long_as_its_pods() -> None:
     assert start.seconds == 30.0
 
 
+@pytest.mark.parametrize(
+    ("spec", "said"),
+    [
+        ({"clone": {"cluster": "acid-shop"}, "dockerImage": "pgherd/postgres:1"}, "dblink will be off"),
+        ({"clone": {"cluster": "acid-shop"}, "dockerImage": "example.org/spilo-17:1"}, "Spilo turns nothing off"),
+        ({"standby": {"standby_host": "acid-shop"}}, "At its promotion"),
+        (
+            {"backup": {"destination": "s3://shop", "recover": True}, "dockerImage": "pgherd/postgres:1"},
+            "Subscriptions will be disabled",
+        ),
+    ],
+)
+def test_only_a_new_cluster_says_how_its_data_differs_from_the_source(spec: dict[str, Any], said: str) -> None:
+    (note,) = ahead_of(make_cluster([], spec=spec, without="everything")).notes
+    assert said in note
+    assert "Unlogged tables will be empty" in note
+    assert ahead_of(make_cluster([LEADER], spec=spec)).notes == ()
+    assert ahead_of(make_cluster([], without="everything")).notes == ()
+
+
 def test_a_change_that_waits_for_a_window_begins_when_it_opens() -> None:
     cluster = make_cluster([LEADER, REPLICA], spec=WINDOW)
     leader, replica = cluster.observed.instances

@@ -118,6 +118,18 @@ class Fixture:
         with server.connect() as session:
             return {part: eventually(lambda p=part: read(p), ignored=busy)[0] for part in SLOTS if part in self}
 
+    def resume(self, server: Server) -> None:
+        """Do what a user does after a restore: create the slots again, enable the subscription, and see it work."""
+        with server.connect() as session:
+            for part in self.parts:
+                if part.name in SLOTS:
+                    session.execute(part.create.partition("\n")[2].encode())
+            if "declared" in self:
+                eventually(lambda: session.execute(_SLOT_EXISTS).rowcount, "the declared slot exists")
+            if "subscriptions" in self:
+                session.execute("ALTER SUBSCRIPTION inv_subscriptions ENABLE")
+                self.feed(server)
+
     def _publish(self) -> dict[str, str]:
         assert self.publisher, "the part `subscriptions` needs a publisher"
         with self.publisher.connect() as session:

@@ -33,6 +33,8 @@ _NOT_NULL = re.compile(r" CONSTRAINT \w+_not_null(?= NOT NULL)|^ +(CONSTRAINT \w
 """What PostgreSQL 18 adds to the definition of a table, because it stores ``NOT NULL`` as a constraint."""
 _HELPERS = re.compile(r"inv_databases: (?!.*DATABASE)")
 """The fixture's second database comes from ``template0``, and is empty until a promotion adds the image's helpers."""
+_DROPPED_MEANWHILE = "cache lookup failed|could not open relation|does not exist"
+"""After a promotion, the image replaces its helper objects in the background."""
 _GLOBALS = {
     r"(?:CREATE|ALTER) ROLE (\S+?)(?:;| WITH .*)": "ROLE",
     r"ALTER ROLE (\S+ SET \S+) .*": "ROLE SETTING",
@@ -184,7 +186,10 @@ def _dumped(server: Server) -> Iterator[tuple[str, str]]:
     command = [server.programs / "pg_dumpall", "--schema-only", "--no-password", "-E", "UTF8", "-d", server.conninfo]
     # pg_dumpall does not pass the password of its connection string on to pg_dump.
     environment = {**os.environ, "PGPASSWORD": str(conninfo_to_dict(server.conninfo).get("password", ""))}
-    dump = subprocess.run(command, env=environment, capture_output=True, encoding="utf-8", check=False)
+    for _ in range(3):
+        dump = subprocess.run(command, env=environment, capture_output=True, encoding="utf-8", check=False)
+        if not re.search(_DROPPED_MEANWHILE, dump.stderr):
+            break
     assert dump.returncode == 0, dump.stderr
     shared, *databases = _DATABASE.split(dump.stdout)
     entries = list(_globals(shared))

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from psycopg.conninfo import make_conninfo
 
 from tests.support.platform.clusters import Cluster
+from tests.support.platform.platforms import Platform
 from tests.support.servers import postgresql_server
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, binaries, running_server
 from tests.system.inventory.inventory import Server
@@ -30,6 +32,15 @@ def of_cluster(cluster: Cluster, database: str = "shop", *, member: str = "") ->
     """Return a member, by default the present primary. Ask again after a change of primary, or a restart of the pod."""
     address = cluster.pods()[member or cluster.primary()]["status"]["podIP"]
     return at(database, host=address, password=cluster.password("postgres"))
+
+
+def question(place: Platform, *words: str) -> str:
+    """Return all that a command says up to its question. Without a terminal, it ends there and changes nothing."""
+    end = subprocess.run(
+        [*place.program, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+    )
+    assert "No terminal to ask on" in " ".join(end.stderr.split()), end.stdout + end.stderr
+    return end.stdout + end.stderr
 
 
 @contextmanager

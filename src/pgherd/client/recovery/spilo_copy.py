@@ -17,6 +17,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.errors import Forbidden, KubernetesError, PgherdError
 from pgherd.facts.replication import COPY_SWITCHES
+from pgherd.fields.copies import is_spilo
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS
@@ -38,7 +39,7 @@ async def for_its_image(session: Session, manifest: Object, source: str) -> dict
     pod, printed = await _ask_a_member(session, source)
     container: Object = next((one for one in pod.get("spec", {}).get("containers", ()) if one["name"] == CONTAINER), {})
     image = manifest["spec"].get("dockerImage") or container.get("image", "")
-    if not printed and not image.rpartition("/")[2].startswith("spilo"):
+    if not printed and not is_spilo(image):
         return dict(manifest)
     if at_path(manifest, ".spec.clone.timestamp"):
         manifest = with_archive_variables(manifest, container, printed)
