@@ -34,19 +34,25 @@ async def copy_before(patroni: Members, observed: Observed, step: Switchover) ->
     async def has_copies() -> bool:
         return await candidate.copy_slots() == COPIED
 
+    async def is_ready() -> bool:
+        # Patroni may restart the candidate once more, for a declared slot. That ends the copies, so ask again.
+        if not await _can_lead(patroni, observed, step):
+            return False
+        return await becomes_true(READY_WITHIN, has_copies) and await _can_lead(patroni, observed, step)
+
     # A primary that cannot be read must still be replaced. The next one reports the loss.
     is_required = isinstance(observed.replication, Replication)
     try:
         if not await becomes_true(COPIED_WITHIN, has_copies) and is_required:
             raise Unreachable(f"{step.candidate} is still copying the logical replication slots {', '.join(names)}")
+        if not await becomes_true(READY_WITHIN, is_ready) and is_required:
+            raise Unreachable(f"{step.candidate} has copied the logical replication slots, but cannot take over yet")
     except PatroniError as refusal:
         if refusal.code == HTTPStatus.NOT_IMPLEMENTED or not is_required:
             return
         problem = f"{step.candidate} cannot copy the logical replication slots {', '.join(names)}: {refusal}"
         fix = "remove that cause. If a slot's consumer is gone for good, drop the slot"
         raise PatroniError(f"{problem}. To fix: {fix}") from refusal
-    if not await becomes_true(READY_WITHIN, lambda: _can_lead(patroni, observed, step)) and is_required:
-        raise Unreachable(f"{step.candidate} has copied the logical replication slots, but cannot take over yet")
 
 
 async def _can_lead(patroni: Members, observed: Observed, step: Switchover) -> bool:
