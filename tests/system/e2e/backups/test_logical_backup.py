@@ -21,6 +21,11 @@ from tests.system.e2e.dump_jobs import ended, log, start_job
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-poolers"), pytest.mark.needs("folders")]
 
+BY_PROGRAM = """
+CREATE EXTENSION IF NOT EXISTS file_fdw; CREATE SERVER programs FOREIGN DATA WRAPPER file_fdw;
+CREATE FOREIGN TABLE telling (n int) SERVER programs OPTIONS (program 'echo 1');
+CREATE MATERIALIZED VIEW told AS TABLE telling"""
+
 
 def test_a_dump_can_be_restored(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
     assert isinstance(shared, LocalkubePlatform)
@@ -50,6 +55,11 @@ def test_a_dump_can_be_restored(shared: Platform, new_cluster: Callable[[], Clus
             assert session.execute("SELECT count(*) FROM kept").fetchone() == (1000,)
 
     # Dump each database separately, and restore into the cluster that lost a table.
+    with cluster.connect(database="app") as session:
+        session.execute(BY_PROGRAM)
+    eventually(
+        lambda: cluster.ask("SELECT to_regclass('told') IS NOT NULL", address, database="app"), "it has the view"
+    )
     job = start_job(cluster, f"{cluster.name}-databases", LOGICAL_BACKUP_FORMAT="databases")
     assert ended(cluster, job) == "Complete", log(cluster, job)
     with cluster.connect(database="app") as session:
@@ -65,6 +75,8 @@ def test_a_dump_can_be_restored(shared: Platform, new_cluster: Callable[[], Clus
     made = subprocess.run(command, capture_output=True, text=True, check=False)
     assert made.returncode == 0, made.stderr
     assert "the dump is restored" in made.stdout
+    assert "materialized view public.told in database app is empty" in " ".join(made.stderr.split())
+    assert cluster.ask("TABLE told", database="app") == 1
     assert copy.ask("SELECT count(*) FROM kept", database="app") == 1000
 
     with google_storage() as storage:
