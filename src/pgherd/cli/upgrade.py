@@ -29,6 +29,7 @@ from pgherd.client.views.preview import Scenario
 from pgherd.errors import PgherdError
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import PreviousData, read_previous_data
+from pgherd.fields.copies import EMPTY_UNLOGGED
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
@@ -92,7 +93,7 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
             return
         if not target.logical:
             # Patroni starts the new version in recovery, as after each restart of a pod.
-            output.note("Unlogged tables will be empty.")
+            output.note(EMPTY_UNLOGGED)
         if not target.only_check:
             for each in names:
                 await _preview(session, each, target)

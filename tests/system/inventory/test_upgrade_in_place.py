@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
@@ -18,7 +17,7 @@ from tests.system.e2e.commands import command, pgherd
 from tests.system.inventory.fixture import Fixture
 from tests.system.inventory.inventory import take
 from tests.system.inventory.parts import Part, select
-from tests.system.inventory.servers import of_cluster, publisher
+from tests.system.inventory.servers import of_cluster, publisher, question
 from tests.system.inventory.ways.upgrade_in_place import ROLLBACK, UPGRADE, UPGRADE_FROM_16
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes")]
@@ -40,14 +39,6 @@ def installed(
         cluster.wait_settled()
         fixture.install(of_cluster(cluster))
         yield place, cluster, fixture
-
-
-def question(place: Platform, *words: str) -> str:
-    end = subprocess.run(
-        [*place.program, *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
-    )
-    assert "No terminal to ask on" in " ".join(end.stderr.split()), end.stdout + end.stderr
-    return end.stdout + end.stderr
 
 
 def check(place: Platform, cluster: Cluster) -> str:
