@@ -238,7 +238,7 @@ SOURCE_HIBERNATED_AT = _annotation(
     "pgherd.io/source-hibernated-at",
     _CLUSTER,
     _OPERATOR,
-    "The last WAL position of a hibernated source, in bytes. `unknown` follows if it may have later commits.",
+    "The last WAL position of a stopped source, in bytes. `unknown` follows if it may have later commits.",
 )
 SLOT_TO_DROP = _annotation(
     "pgherd.io/slot-to-drop",
@@ -389,6 +389,9 @@ PROTECTED = _label(
 )
 STARTS_ALONE = _annotation(
     "pgherd.io/asleep", _CLAIM, _OPERATOR, "This is member 0, and no member has led since, so it starts alone."
+)
+STARTING = _annotation(
+    "pgherd.io/starting", _CLAIM, _OPERATOR, "The cluster was started from zero members, and has had no leader since."
 )
 SWITCHOVER_POSTPONED = _annotation(
     "pgherd.io/switchover-postponed",

@@ -32,6 +32,7 @@ from pgherd.facts.members import Member, PatroniCluster
 from pgherd.facts.replication_reports import data_age, replication_fault
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.copies import EMPTY_UNLOGGED, NEW_SLOTS
+from pgherd.fields.stops import stop_of
 from pgherd.patroni.answers import view_of_pods
 from pgjobs.keys import PROMOTION_NEEDS, SOURCE_IS_GONE
 from pgjobs.older_servers import TAG, harms, parse_version, promotion_refusal
@@ -60,6 +61,7 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
             output.note(harm, style="yellow")
         data = await _data_age(session, members) + changed_parameters(members.view)
         edit = _source_edit(session, seen, None)
+        await _require_members(edit)
         edit.announce(output.warn)
         output.note(f"{EMPTY_UNLOGGED} {NEW_SLOTS}")
         confirm(f"Promote the standby cluster {session.namespace}/{name} on {session.server}? {data}{warning}", yes=yes)
@@ -145,7 +147,7 @@ async def demote(invocation: Invocation, name: str, source: str, *, force: bool,
     """Write ``source`` into ``spec.standby``, and wait until the cluster follows it."""
     async with invocation.session() as session:
         edit = _source_edit(session, await find(session, name), source)
-        _require_awake(edit)
+        await _require_members(edit)
         edit.announce(output.warn)
         loss = " Data that the new source does not have will be lost." if force else ""
         confirm(
@@ -182,8 +184,8 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             raise PgherdError(harm)
         demotion = _source_edit(session, await find(session, name), other)
         promotion = _source_edit(session, await find(session, other), None)
-        _require_awake(demotion)
-        _require_awake(promotion)
+        await _require_members(demotion)
+        await _require_members(promotion)
         move = slot_move(demotion.seen, promotion.seen)
         if move is not None:
             demotion = replace(demotion, patch={**demotion.patch, **move.record})
@@ -215,13 +217,17 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
         output.say(f"to switch back: pgherd switchover {other} --to-cluster {name}")
 
 
-def _require_awake(edit: ManifestEdit) -> None:
-    """Raise PgherdError for a hibernated cluster. The command would wait for a role that no member can take."""
-    if edit.seen["spec"].get("hibernated") is True:
-        wake = f"pgherd wake {edit.name} -n {edit.session.namespace}"
+async def _require_members(edit: ManifestEdit) -> None:
+    """Raise PgherdError for a stopped cluster. The command would wait for a role that no member can take."""
+    session, stop = edit.session, stop_of(edit.name, edit.seen["spec"])
+    if stop is None:
+        return
+    is_overruled = not edit.seen["spec"].get("hibernated") and (await read_members(session, edit.name)).rows
+    if not is_overruled:
         raise PgherdError(
-            f"{edit.name} is hibernated, so it cannot change its role. To fix: if its standby was promoted meanwhile, "
-            f"recreate it as a standby. Otherwise run {wake}, and repeat this command"
+            f"{edit.name} {stop.state}, so it cannot change its role. To fix: run {stop.start_command} "
+            f"-n {session.namespace}, and repeat this command. If its standby was promoted meanwhile, recreate it as a "
+            "standby instead"
         )
 
 

@@ -15,6 +15,7 @@ from pgherd.client.session import LightSession
 from pgherd.client.views.members import CONTAINER, Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
+from pgherd.fields.stops import stop_of
 from pgherd.kube.execute import Command, attended, execute
 from pgherd.kube.resources import PODS
 
@@ -121,7 +122,7 @@ async def primary(session: LightSession, name: str, members: Members) -> str:
     if members.leader is not None:
         return members.leader.name
     resource = await find(session, name)
-    if resource["spec"].get("hibernated") and not members.rows:
-        raise PgherdError(f"postgresql {session.namespace}/{name} is hibernated. To fix: pgherd wake {name}")
+    if (stop := stop_of(name, resource["spec"])) and not members.rows:
+        raise PgherdError(f"postgresql {session.namespace}/{name} {stop.state}. To fix: {stop.start_command}")
     states = ", ".join(f"{row.name} ({row.trouble or row.state or 'starting'})" for row in members.rows) or "no members"
     raise PgherdError(f"postgresql {session.namespace}/{name} has no primary: {states}. To fix: pgherd status {name}")

@@ -119,7 +119,7 @@ class Controller:
         if change.resource in HEARD_BY_PATRONI and not change.initial:
             self.recheck.update(touched)
         for key in touched:
-            for standby in self.standbys.affected_by(key, self.observer.caches):
+            for standby in self.standbys.affected_by(key, self.observer.caches, self.configuration()):
                 self.queue.add(standby, Priority.CHANGE)
             if change.resource in INPUTS:
                 self.dead_leaders.queue.add(key, Priority.RESYNC if change.initial else Priority.CHANGE)

@@ -18,7 +18,7 @@ from itertools import count
 
 from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.volume_kinds import DATA, VolumeKind
-from pgjobs.keys import LAST_LEADER_NUMBER, STARTS_ALONE, SWITCHOVER_POSTPONED
+from pgjobs.keys import LAST_LEADER_NUMBER, STARTING, STARTS_ALONE, SWITCHOVER_POSTPONED
 
 
 @dataclass(frozen=True)
@@ -86,6 +86,12 @@ class MemberVolumes:
         """Ordinal of a member → the mark on its claim."""
         marks = {ordinal: _read_mark(ordinal, claim.metadata.annotations) for ordinal, claim in self.retained.items()}
         return {ordinal: mark for ordinal, mark in marks.items() if mark is not None}
+
+    @property
+    def await_leader(self) -> bool:
+        """True if a claim records that no member has led since the cluster was stopped."""
+        is_starting = any(STARTING in claim.metadata.annotations for claim in self.retained.values())
+        return is_starting or self.first_to_start().is_newest
 
     def winning_number(self, ordinal: int) -> int:
         """Return the lowest number that overrules the marks of all other members."""

@@ -75,7 +75,7 @@ class Observed:
     ``image_volumes``: true if all nodes are new enough to mount images as volumes.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     right to write may move. ``servers``: member → what its PostgreSQL has answered at that time.
-    ``followers``: its standby clusters; read only for a stopped primary.
+    ``followers``: its standby clusters; read only while it has no members.
     ``has_deletion_policies``: true if the admission policies are installed; read only for a cluster that needs them.
     ``account_role``: the IAM role of the pods' account; None if the account was not read.
     ``gates``: the pooler gates that have reported their settings.
@@ -138,14 +138,6 @@ class Observed:
     def known_state(self) -> PatroniState:
         """:attr:`patroni_state`, or an empty one if it is unknown. It cannot prove that something is absent."""
         return PatroniState() if isinstance(self.patroni_state, Unknown) else self.patroni_state
-
-    @property
-    def is_stopped_primary(self) -> bool:
-        """True if no member is meant to run yet, and Patroni's stored configuration would start it as writable."""
-        stored, statefulset = self.known_state.configuration, self.statefulset
-        has_no_pods = all(pod.metadata.deleting for pod in self.pods)
-        is_stopped = has_no_pods if statefulset is None else not statefulset.spec.replicas
-        return is_stopped and not isinstance(stored, Unknown) and not stored.get("standby_cluster")
 
     @property
     def dynamic(self) -> Configuration:

@@ -11,6 +11,7 @@ from msgspec.structs import force_setattr
 
 from pgherd.columns import UNPROCESSED
 from pgherd.facts.view import EMPTY, View
+from pgherd.fields.stops import Stop, stop_of
 from pgjobs.keys import CONTROLLER
 
 SETTLED = ("Running", "SyncFailed")
@@ -50,14 +51,11 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
         return not handled or not (is_rolled_out or status.get("PostgresClusterStatus", "") in SETTLED)
 
     @property
-    def is_hibernated(self) -> bool:
-        """True if ``spec.hibernated`` is set, even in a manifest that is invalid otherwise."""
-        return self._field("hibernated") is True
-
-    @property
-    def asks_for_no_members(self) -> bool:
-        """True if ``spec.numberOfInstances`` is 0. The operator's ``min_instances`` may overrule that."""
-        return self._field("numberOfInstances") == 0
+    def stop(self) -> Stop:
+        """How the manifest stops the cluster, for a cluster that wants no members."""
+        spec, name = msgspec.json.decode(self.spec), self.metadata.name
+        found = stop_of(name, spec) if isinstance(spec, dict) else None
+        return found or Stop("has no members", "raise the operator's max_instances")
 
     @property
     def has_standby_section(self) -> bool:

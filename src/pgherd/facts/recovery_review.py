@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgjobs.keys import RECOVERY_REVIEWED
 
@@ -14,8 +15,7 @@ def is_reviewed(observed: Observed, at: str) -> bool:
     return annotations.get(RECOVERY_REVIEWED) == at
 
 
-def review_command(observed: Observed, at: str) -> str:
-    key = observed.key
+def review_command(key: Key, at: str) -> str:
     return f"kubectl annotate --overwrite -n {key.namespace} postgresql {key.name} {RECOVERY_REVIEWED}={at}"
 
 

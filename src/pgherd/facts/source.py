@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from enum import Enum, auto
+from typing import NamedTuple
 
 from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.key import Key
 from pgherd.facts.patroni_state import LeaderPosition
+from pgherd.facts.run_state import RunState
 from pgherd.facts.unknown import Unknown
 from pgjobs.writer import Position, Record
 
@@ -20,9 +21,9 @@ class SourceCluster:
     ``name``: of its Service, with the namespace if that is another. ``address``: of the Service. ``secrets``: role →
     Secret with its password, of a source in the same namespace. ``clone_secret``: name of the Secret with which a clone
     reads its source, where the name template does not give it. ``key`` and ``uid``: of its manifest.
-    ``running_member``: one of its pods that runs on a reachable node. ``hibernated_at``: its last WAL position, if it
-    is hibernated or scaled to zero, or has had no leader since its hibernation. ``is_scaled_to_zero``: only
-    ``numberOfInstances`` keeps it stopped. ``is_waking``: it was stopped, and its manifest asks for members again.
+    ``running_member``: one of its pods that runs on a reachable node. ``state``: its run state. ``start_command``:
+    what starts it again after a stop. ``stopped_at``: its last WAL position, unless it is running. ``noted_stop``:
+    the copy of that position on the standby's manifest, which outlives the source.
     """
 
     name: str = ""
@@ -32,31 +33,37 @@ class SourceCluster:
     uid: str = ""
     running_member: str = ""
     key: Key = field(default_factory=lambda: Key("", ""))
-    hibernated_at: LeaderPosition | None = None
-    is_scaled_to_zero: bool = False
-    is_waking: bool = False
+    state: RunState = RunState.RUNNING
+    start_command: str = ""
+    stopped_at: LeaderPosition | None = None
+    noted_stop: LeaderPosition | None = None
+
+    def without_answer(self, reason: str) -> Alive | Silent:
+        """Return what Kubernetes shows about a source that does not answer for this reason."""
+        if self.running_member:
+            return Alive(f"its pod {self.running_member} runs, but {reason}")
+        if self.state is RunState.STARTING:
+            return Alive("its manifest starts it again")
+        if self.state is RunState.STOPPING:
+            return Alive("it has not stopped yet, so a pod may still start")
+        position = self.stopped_at or self.noted_stop
+        return Stopped(reason, end=None if position.lacks_end else position.lsn) if position else Silent(reason)
 
 
-class Promotion(Enum):
-    """How near a standby cluster is to a promotion that its source has not agreed to."""
+class Follower(NamedTuple):
+    """A standby cluster of the observed cluster, or a previous one.
 
-    HELD = auto()
-    """It is not requested, or the standby has recorded a sign of life since the request."""
-    POSSIBLE = auto()
-    DONE = auto()
-
-
-@dataclass(frozen=True)
-class Follower:
-    """A standby cluster of the observed cluster, or a previous one. ``uid`` is that of its manifest.
-
-    ``is_stopping``: its manifest is hibernated, but it still has a member.
+    ``is_standby`` is what its Patroni was told, and ``wants_writes`` what its manifest says. ``consent``: its latest
+    confirmation that the source is gone. ``is_reviewed``: the user has accepted two writers after its promotion.
     """
 
-    name: str
-    uid: str
-    promotion: Promotion
-    is_stopping: bool = False
+    key: Key
+    record: Record
+    has_members: bool = True
+    is_standby: bool = True
+    wants_writes: bool = False
+    consent: str = ""
+    is_reviewed: bool = False
 
 
 @dataclass(frozen=True)
@@ -101,6 +108,13 @@ class Silent(Unknown):
     """
 
     may_archive: bool = False
+
+
+@dataclass(frozen=True)
+class Stopped(Silent):
+    """A source that is silent, but not lost: its commits are on its volumes. They end at ``end``; None if unknown."""
+
+    end: int | None = None
 
 
 Source = SourceServer | Unknown

@@ -143,7 +143,7 @@ class Observer:
             patroni=patroni,
             gates=gates,
             source_cluster=source,
-            followers=tuple(followers(self.caches, observed, source)),
+            followers=tuple(followers(self.caches, observed, config)),
             instances=found,
             zones=member_zones(pods, self.caches.nodes()),
             surroundings={

@@ -41,6 +41,12 @@ def object_name(cluster: str, key: StateKey) -> str:
     return f"{cluster}-{key}"
 
 
+def mentions(view: View, words: Iterable[str]) -> bool:
+    """True if the object has a configuration whose text contains one of the words."""
+    text = view.metadata.annotations.get("config", "")
+    return any(word in text for word in words)
+
+
 def read_patroni_state(cluster: str, children: Children, unread: Mapping[str, str] = {}) -> PatroniState | Unknown:
     """Return the state among a cluster's children. ``unread`` maps the kinds that could not be read to the reason."""
     resources = _in_order(cluster, children)

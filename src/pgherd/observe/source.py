@@ -20,7 +20,7 @@ from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.errors import DatabaseError, PgherdError, Unreachable
 from pgherd.facts.observed import Observed
 from pgherd.facts.replication_reports import replication_report
-from pgherd.facts.source import Alive, Server, Silent, Source, SourceServer
+from pgherd.facts.source import Alive, Server, Source, SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.postgres.connection import Address, Connection, NotAccepting, connect, fetch
 from pgjobs import writer
@@ -82,10 +82,9 @@ def _without_answer(observed: Observed, error: PgherdError | None) -> Unknown:
     leader, reason = observed.leader, str(error or "spec.standby names no host")
     if isinstance(error, DatabaseError | NotAccepting):
         return Alive(reason)
-    if member := observed.source_cluster.running_member:
-        return Alive(f"its pod {member} runs, but {reason}")
-    if observed.source_cluster.is_waking:
-        return Alive("its manifest starts it again")
+    silence = observed.source_cluster.without_answer(reason)
+    if isinstance(silence, Alive):
+        return silence
     if leader is None or leader.status is None:
         return Unknown("the leader does not say whether WAL still arrives")
     if leader.status.streams:
@@ -94,8 +93,8 @@ def _without_answer(observed: Observed, error: PgherdError | None) -> Unknown:
     if report and report.mode == Mode.STREAM and report.fault and report.fault.cause in _REFUSALS:
         return Alive(f"it answers {leader.name}, but {reason}")
     if report is None or not (observed.dynamic.get(SECTION) or {}).get("restore_command"):
-        return Silent(reason)
-    return Silent(reason, may_archive=report.source_may_archive or report.mode == Mode.CHECKING)
+        return silence
+    return replace(silence, may_archive=report.source_may_archive or report.mode == Mode.CHECKING)
 
 
 async def _ask_source(logins: Sequence[Address]) -> _Answer | PgherdError | None:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import ipaddress
+import re
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
@@ -15,25 +17,33 @@ from pgherd.desired.databases.previous_secrets import by_role
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.names import secret_name
 from pgherd.desired.patroni.standby_section import SECTION
+from pgherd.desired.replicas import replica_count
+from pgherd.errors import ManifestError
 from pgherd.facts.draining_nodes import lost
 from pgherd.facts.key import Key
 from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED
-from pgherd.facts.patroni_state import PatroniState
+from pgherd.facts.patroni_state import LeaderPosition, PatroniState
 from pgherd.facts.pods import Pod
+from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.run_state import RunState, needs_start, run_state
 from pgherd.facts.services import Service
 from pgherd.facts.source import SourceCluster
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.workloads import StatefulSet
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import CLAIMS, PODS, POSTGRESQLS, SECRETS, SERVICES, STATEFUL_SETS, Resource
 from pgherd.observe.instances import instances
+from pgherd.observe.manifest import read_manifest
 from pgherd.observe.patroni_state import RESOURCES as STATE_RESOURCES
 from pgherd.observe.patroni_state import read_patroni_state
+from pgjobs.keys import SOURCE_HIBERNATED_AT
 from pgjobs.writer import record_in
 
 READ_OF_SOURCE: tuple[Resource[Any], ...] = (PODS, CLAIMS, STATEFUL_SETS, *STATE_RESOURCES)
 """The kinds of the source's children that are read, besides its Service and Secrets."""
+_POSITION = re.compile(r"[0-9]{1,20}")
 
 
 def source_cluster(
@@ -45,11 +55,13 @@ def source_cluster(
     """
     host, context = source_host(manifest, patroni), Context(postgresql=manifest, config=config)
     service = source_service(caches, host, context.namespace) if host else None
+    noted = noted_stop((manifest.metadata.annotations or {}).get(SOURCE_HIBERNATED_AT, ""))
     if service is None:
-        return SourceCluster()
+        return SourceCluster(noted_stop=noted)
     metadata, address = service.metadata, "" if service.spec.cluster_ip == "None" else service.spec.cluster_ip
     cluster = metadata.labels.get(config.kubernetes.cluster_name_label, "")
-    found = replace(_managed(caches, Key(metadata.namespace, cluster)), name=metadata.name, address=address)
+    managed = _managed(caches, Key(metadata.namespace, cluster), config)
+    found = replace(managed, name=metadata.name, address=address, noted_stop=noted)
     if metadata.namespace != context.namespace:
         # Permission to create clusters here must not give access to Secrets there.
         return replace(found, name=f"{metadata.name}.{metadata.namespace}")
@@ -62,39 +74,50 @@ def source_cluster(
     return replace(found, secrets={role: secret for role, secret in secrets.items() if secret is not None})
 
 
-def _managed(caches: Caches, key: Key) -> SourceCluster:
+def noted_stop(text: str) -> LeaderPosition | None:
+    """Parse the standby's note. Any text but a plain position leaves the end of the source's commits unknown."""
+    if _POSITION.fullmatch(text):
+        return LeaderPosition(int(text))
+    return LeaderPosition(0, lacks_end=True) if text else None
+
+
+def _managed(caches: Caches, key: Key, config: OperatorConfiguration) -> SourceCluster:
     resource = caches.get(POSTGRESQLS, *key)
     if resource is None:
         return SourceCluster()
-    members = instances(member_pods(caches, key), NOT_ASKED, "", lost(caches.nodes()))
-    has_no_replicas, is_marked = _has_no_replicas(caches, key), _is_marked_as_stopped(caches, key)
-    is_scaled_to_zero = resource.asks_for_no_members and has_no_replicas and not resource.is_hibernated
-    stops = resource.is_hibernated or is_scaled_to_zero
+    state = cached_run_state(caches, resource, config)
+    members = instances(cached_members(caches, key)[1], NOT_ASKED, "", lost(caches.nodes()))
     # The last pod publishes its position only as it ends.
+    stops = not state.wants_members
     running = (one.name for one in members if one.running and not one.lost and (stops or not one.terminating))
+    position = cached_state(caches, key).position if state is not RunState.RUNNING else None
+    if position is None and state is RunState.STOPPED and not resource.metadata.deleting:
+        position = LeaderPosition(0, lacks_end=True)
     return SourceCluster(
         key=key,
         uid=resource.metadata.uid,
         running_member=next(running, ""),
-        hibernated_at=cached_state(caches, key).position if stops or is_marked else None,
-        is_scaled_to_zero=is_scaled_to_zero,
-        is_waking=(has_no_replicas or is_marked) and not stops and not resource.metadata.deleting,
+        state=state,
+        start_command=resource.stop.start_command if stops and not resource.metadata.deleting else "",
+        stopped_at=position,
     )
 
 
-def member_pods(caches: Caches, key: Key) -> list[Pod]:
-    """Return the pods of another cluster's members, without those of its poolers and jobs."""
-    return [pod for pod in caches.children(PODS, key) if pod.metadata.name.rpartition("-")[0] == key.name]
+def cached_run_state(caches: Caches, resource: PostgresqlResource, config: OperatorConfiguration) -> RunState:
+    """Return the run state of another cluster."""
+    key, manifest = resource.key, read_manifest(resource)
+    statefulset, pods = cached_members(caches, key)
+    state = partial(run_state, statefulset, pods, MemberVolumes(key.name, _cached(caches, CLAIMS, key)))
+    if isinstance(manifest, ManifestError):  # the operator neither stops nor starts it
+        return state(wants_members=not needs_start(statefulset, pods))
+    found = state(wants_members=replica_count(Context(postgresql=manifest, config=config)) > 0)
+    return state(wants_members=False) if found is RunState.STARTING and resource.metadata.deleting else found
 
 
-def _has_no_replicas(caches: Caches, key: Key) -> bool:
-    statefulset = _cached(caches, STATEFUL_SETS, key).get(key.name)
-    return statefulset is not None and not statefulset.spec.replicas
-
-
-def _is_marked_as_stopped(caches: Caches, key: Key) -> bool:
-    """True from the end of a hibernation until the cluster has a leader. It may be silent for all that time."""
-    return MemberVolumes(key.name, _cached(caches, CLAIMS, key)).first_to_start().is_newest
+def cached_members(caches: Caches, key: Key) -> tuple[StatefulSet | None, list[Pod]]:
+    """Return another cluster's StatefulSet and its pods, without those of poolers and jobs."""
+    pods = [pod for pod in caches.children(PODS, key) if pod.metadata.name.rpartition("-")[0] == key.name]
+    return _cached(caches, STATEFUL_SETS, key).get(key.name), pods
 
 
 def cached_state(caches: Caches, key: Key) -> PatroniState:

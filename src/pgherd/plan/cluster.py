@@ -15,6 +15,7 @@ from pgherd.desired.databases.secrets import RoleSecret, role_secrets
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.observed import Observed
+from pgherd.facts.run_state import RunState, run_state
 from pgherd.facts.view import View
 from pgherd.plan.comparison.amounts import with_resized_from
 from pgherd.plan.comparison.declared import with_declared
@@ -42,6 +43,11 @@ class Cluster:
     def stops(self) -> bool:
         """True if the cluster is to have no members, because it hibernates or is scaled to zero."""
         return not replica_count(self.context)
+
+    @property
+    def run_state(self) -> RunState:
+        observed = self.observed
+        return run_state(observed.statefulset, observed.pods, observed.volumes, wants_members=not self.stops)
 
     @cached_property
     def statefulset(self) -> Manifest:

@@ -4,11 +4,13 @@
 1  operation       Requested by a user, so it waits for nothing below.
 2  node drain      Waits for 1, like a requested switchover.
 3  scaling down    Waits for 1 and 2.
-4  cluster role    Promotion, demotion and the handover between them. Waits only for its source.
+4  cluster role    Promotion, demotion and the handover between them. A demotion waits for 1.
 5  configuration   Waits for 3, and while the new pod template is held back.
 6  restart         Waits for 1 to 5, so that one restart applies all changed parameters.
 7  rolling update  Waits for 1 to 6, and while the new pod template is held back (spec lifecycle 3.2, 9.7).
 =  ==============  ==========================================================================================
+
+A promotion waits only for its source, because nobody may accept writes meanwhile.
 
 An action comes after those that make it unnecessary or safer. A blocked action does not hold back later ones: a restart
 that waits for an unhealthy member does not prevent the repair of that member's pod. Neither does an operation,
@@ -118,7 +120,9 @@ class Pass(Cluster):
 
     @cached_property
     def cluster_role(self) -> Items:
-        return tuple(plan_cluster_role(self))
+        items = tuple(plan_cluster_role(self))
+        demotes = any(isinstance(item, ChangeClusterRole) and item.follows for item in items)
+        return (self._wait_for_operation() if demotes else ()) or items
 
     @cached_property
     def configuration(self) -> Items:

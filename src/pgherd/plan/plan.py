@@ -19,6 +19,9 @@ from pgherd.errors import ManifestError
 from pgherd.facts.key import Key
 from pgherd.plan.steps import Step, Wait
 
+START = "the start of the members"
+"""The ``what`` of each obstacle that keeps a cluster without members."""
+
 
 @dataclass(frozen=True)
 class Blocked:

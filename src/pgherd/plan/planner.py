@@ -56,8 +56,8 @@ from pgherd.plan.deletion.temporary_clone import plan_clone_expiry
 from pgherd.plan.disturbance import Pass
 from pgherd.plan.effective.follow_up import plan_verdicts
 from pgherd.plan.leadership.election import plan_election
-from pgherd.plan.leadership.hibernated_source import plan_source_position
 from pgherd.plan.leadership.replay_stop import plan_replay_stop
+from pgherd.plan.leadership.source_position import plan_source_position
 from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.admission import plan_admission
 from pgherd.plan.members.bootstrap import plan_bootstrap

@@ -1,16 +1,22 @@
-"""Reads the objects of a standby cluster's source, which the operator has in its caches and a forecast has not."""
+"""Reads the objects of a cluster's source and standbys, which the operator has in its caches and a forecast has not."""
 
 from __future__ import annotations
 
+from typing import Any
+
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.client.views.outside import Outside
 from pgherd.errors import Forbidden
+from pgherd.facts.key import Key
 from pgherd.facts.members import MemberRole
 from pgherd.facts.observed import Observed
 from pgherd.facts.services import Service
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Selection
-from pgherd.kube.resources import POSTGRESQLS, SECRETS, SERVICES
+from pgherd.kube.resources import POSTGRESQLS, SECRETS, SERVICES, Resource
+from pgherd.observe.followers import candidates, is_about_to_start
+from pgherd.observe.patroni_state import RESOURCES
 from pgherd.observe.source_cluster import (
     READ_OF_SOURCE,
     followed_host,
@@ -34,13 +40,40 @@ async def fill_source(outside: Outside, caches: Caches, observed: Observed, *, h
         caches.fill(SERVICES, (one for one in services if outside.may_be_watched(one.metadata.namespace)))
         service = source_service(caches, host, observed.key.namespace)
         if service is not None:
-            await _fill_cluster(outside, caches, service, has_secrets=has_secrets)
+            key = Key(service.metadata.namespace, service.metadata.labels[caches.label])
+            await _fill_cluster(outside, caches, key, has_secrets=has_secrets)
     except Forbidden as refusal:
         # The host may be no Service, so the refusal matters only if a step depends on the source.
         if _needs_source(observed, manifest, host):
             outside.lacks(f"the source {host}", refusal)
         return False
     return service is not None
+
+
+async def fill_followers(outside: Outside, caches: Caches, observed: Observed, config: OperatorConfiguration) -> bool:
+    """Add the standbys of a cluster that is about to start again. True if it may have any."""
+    if observed.resource is None or not observed.volumes.retained or not is_about_to_start(observed, config):
+        return False
+    try:
+        for kind in RESOURCES:
+            caches.fill(kind, await _states(outside, kind, caches.label))
+        found = candidates(caches, observed.resource)
+        for key in found:
+            await _fill_cluster(outside, caches, key, has_secrets=False)
+    except Forbidden as refusal:
+        outside.lacks("its standby clusters", refusal)
+        return False
+    return bool(found)
+
+
+async def _states(outside: Outside, kind: Resource[Any], label: str) -> list[Any]:
+    """List the objects that may have Patroni's state. A standby can be in any namespace."""
+    session = outside.session
+    try:
+        views = await session.kube.list(kind, Selection("", label))
+    except Forbidden:
+        views = await session.kube.list(kind, Selection(session.namespace, label))
+    return [one for one in views if outside.may_be_watched(one.metadata.namespace)]
 
 
 def _needs_source(observed: Observed, manifest: Postgresql, host: str) -> bool:
@@ -66,9 +99,8 @@ async def _candidates(outside: Outside, label: str, host: str) -> list[Service]:
         return nearby
 
 
-async def _fill_cluster(outside: Outside, caches: Caches, service: Service, *, has_secrets: bool) -> None:
-    session, namespace = outside.session, service.metadata.namespace
-    name = service.metadata.labels[caches.label]
+async def _fill_cluster(outside: Outside, caches: Caches, key: Key, *, has_secrets: bool) -> None:
+    session, (namespace, name) = outside.session, key
     children = Selection(namespace, f"{caches.label}={name}")
     resource = await session.kube.find(POSTGRESQLS.at(namespace, name))
     caches.fill(POSTGRESQLS, [resource] if resource is not None else [])

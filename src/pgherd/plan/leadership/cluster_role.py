@@ -1,7 +1,7 @@
 """Promotes a standby cluster, or demotes a cluster to a standby (spec lifecycle 7.4).
 
-:mod:`pgherd.plan.leadership.right_to_write` decides. This module turns its decision into steps, adds the obstacles that
-concern only this cluster, and names the cure of each wait.
+:mod:`pgherd.plan.leadership.right_to_write` decides. This module turns its decision into steps, and adds the obstacles
+that concern only this cluster.
 
 The operator does not edit both manifests, because users own them. It cannot stop the source, which often runs in
 another Kubernetes.
@@ -13,12 +13,10 @@ from collections.abc import Iterator
 
 from pgherd.facts.minor_versions import data_writer, older_members
 from pgherd.facts.observed import Observed
-from pgherd.facts.replication_reports import replication_fault, timestamp
-from pgherd.facts.source import Alive, Silent, SourceCluster, SourceServer
-from pgherd.facts.unknown import Unknown
+from pgherd.facts.source import SourceServer
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import maximum_lag
-from pgherd.plan.leadership.hibernated_source import lacks_hibernated_wal
+from pgherd.plan.leadership.cures import cannot_follow, why_still_primary, why_still_standby, why_stopped
 from pgherd.plan.leadership.pair import (
     DURING_PAUSE,
     RoleChange,
@@ -26,19 +24,20 @@ from pgherd.plan.leadership.pair import (
     own_state,
     role_change,
     source_name,
+    stopped_state,
 )
 from pgherd.plan.leadership.promised_data import lacks_promised_data
 from pgherd.plan.leadership.replay_stop import passes_stop
-from pgherd.plan.leadership.right_to_write import Action, Decision, decide
-from pgherd.plan.plan import Blocked
+from pgherd.plan.leadership.right_to_write import Action, Decision, Hold, decide, may_start
+from pgherd.plan.plan import START, Blocked
 from pgherd.plan.steps import ChangeClusterRole, Step, StoreWriterRecord, Switchover, Wait
 from pgjobs import writer
 from pgjobs.older_servers import promotion_refusal
-from pgjobs.replication import Cause
-from pgjobs.writer import SILENCE, Record
+from pgjobs.writer import Record
 
 RECHECK = 5.0
-_RECREATE = "save the rows that you need, delete this cluster with pgherd delete, and recreate it as a standby"
+RECHECK_STANDBY, RECHECK_USER = 2.0, 10.0
+"""Seconds between two looks at a standby that holds a start back. Its changes cause no event here."""
 
 
 def plan_cluster_role(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -67,6 +66,16 @@ def plan_cluster_role(cluster: Cluster) -> Iterator[Step | Blocked]:
         if decision.record is not None and decision.record != own.record:
             yield record_step(cluster, decision.record, "the other cluster reads it")
         yield from _while_waiting(cluster, change, decision, obstacle)
+
+
+def start_hold(cluster: Cluster) -> Blocked | None:
+    """Return why a cluster without members must not get any; None if it may."""
+    own = stopped_state(cluster.observed, cluster.context)
+    if own is None or (held := may_start(own, cluster.observed.followers)) is None:
+        return None
+    is_final = held[0] is not Hold.UNNOTICED
+    seconds = RECHECK_USER if is_final else RECHECK_STANDBY
+    return Blocked(START, why_stopped(cluster, *held), seconds, alarm=is_final, needs_user=is_final)
 
 
 def change_step(cluster: Cluster, change: RoleChange, record: Record, reason: str) -> ChangeClusterRole:
@@ -101,35 +110,13 @@ def _addresses(observed: Observed) -> tuple[str, ...]:
     return tuple(one.address for one in sorted(observed.instances, key=lambda one: not one.is_leader) if one.running)
 
 
-def cannot_follow(cluster: Cluster) -> str:
-    """Return why not even a forced demotion can work; empty if it can, or if the source does not answer.
-
-    A rewind discards rows, but not a timeline. PostgreSQL would find that timeline in this cluster's archive, take it
-    for the newest one, and never start again.
-    """
-    source, leader = cluster.observed.source, leader_server(cluster.observed)
-    if leader is None or not isinstance(source, SourceServer):
-        return ""
-    name, theirs, ours = source_name(cluster.observed, cluster.context), source.position, leader.position
-    if theirs.identifier != ours.identifier:
-        return (
-            f"{name} has the data of another cluster, or is from before an upgrade or a restore. To fix: remove "
-            f"spec.standby to keep this cluster's data. If {name} has the right data instead, {_RECREATE}"
-        )
-    is_same_timeline = theirs.end._replace(lsn=0) == ours.end._replace(lsn=0)
-    if source.accepts_writes and not theirs.descends_from(ours) and (leader.accepts_writes or not is_same_timeline):
-        keep = "Without spec.standby, it continues to write" if leader.accepts_writes else "Until then, it keeps them"
-        return f"this cluster has written on a timeline that {name} has never followed. To fix: {_RECREATE}. {keep}"
-    return ""
-
-
 def _own_obstacle(cluster: Cluster, change: RoleChange, decision: Decision) -> str:
     """Return what holds the change back, even if the right to write allows it."""
     observed, leader = cluster.observed, cluster.observed.leader
     if change.promotes:
         server, data = older_members(observed).get(leader.name if leader else ""), data_writer(observed)
         too_old = promotion_refusal(observed.key.name, server, data) if server and data else ""
-        return passes_stop(observed, is_forced=False) or _lacks_data(observed) or too_old
+        return passes_stop(observed, is_forced=False) or lacks_promised_data(observed) or too_old
     if not change.host:
         return "a writable cluster can only become a standby of a host that replicates from it, not of an archive"
     primary, source = leader_server(observed), observed.source
@@ -155,14 +142,16 @@ def _while_waiting(
     elif decision.action is Action.AWAIT_DEMOTION:
         yield Wait(reason="the role of the cluster changes", seconds=DURING_PAUSE)
     elif decision.action is not Action.KEEP_ROLE and decision.record is not None and change is None:
-        yield Blocked("handing over the right to write", _of_standby(cluster, decision.action, decision.record))
+        yield Blocked("handing over the right to write", why_still_standby(cluster, decision.action, decision.record))
     elif change is not None and change.promotes and decision.record is not None:
-        yield _blocked(cluster, change, obstacle or _of_standby(cluster, decision.action, decision.record))
+        yield _blocked(
+            cluster, change, obstacle or why_still_standby(cluster, decision.action, decision.record), decision.action
+        )
     elif change is not None:
-        yield _blocked(cluster, change, obstacle or _why_still_primary(cluster, decision.action))
+        yield _blocked(cluster, change, obstacle or why_still_primary(cluster, decision.action))
 
 
-def _blocked(cluster: Cluster, change: RoleChange, because: str) -> Blocked:
+def _blocked(cluster: Cluster, change: RoleChange, because: str, action: Action | None = None) -> Blocked:
     """Report a promotion or demotion that cannot run yet.
 
     The user is needed if the change would be refused even after the other cluster has taken its new role.
@@ -172,95 +161,9 @@ def _blocked(cluster: Cluster, change: RoleChange, because: str) -> Blocked:
         what = f"following {source_name(observed, cluster.context)}".strip()
         return Blocked(what, because, seconds=RECHECK, needs_user=bool(cannot_follow(cluster)))
     is_older = observed.leader is not None and observed.leader.name in older_members(observed)
-    return Blocked("the promotion", because, RECHECK, needs_user=is_older or bool(_lacks_data(observed)))
-
-
-def _lacks_data(observed: Observed) -> str:
-    is_silent = isinstance(observed.source, Silent)
-    return lacks_promised_data(observed) or (lacks_hibernated_wal(observed) if is_silent else "")
+    lacks_data = action is Action.AWAIT_STOPPED_SOURCE or bool(lacks_promised_data(observed))
+    return Blocked("the promotion", because, RECHECK, needs_user=is_older or lacks_data)
 
 
 def _no_leader(change: RoleChange) -> str:
     return "the standby cluster has no healthy leader" if change.promotes else "there is no healthy primary"
-
-
-def _why_still_primary(cluster: Cluster, action: Action) -> str:
-    """Say why a primary keeps its role."""
-    source, name = cluster.observed.source, source_name(cluster.observed, cluster.context)
-    force = f"pgherd demote {cluster.observed.key.name} --follow {name} --force"
-    if isinstance(source, Unknown):
-        return f"cannot verify that {name} replicates from this cluster ({source.reason})"
-    if action is Action.REFUSE_TO_DISCARD:
-        problem = "also accepts writes" if source.accepts_writes else "has commits that this cluster lacks"
-        return (
-            f"{name} {problem}, so this cluster's writes since they diverged would be lost. "
-            f"To fix: save the rows that {name} lacks. Then {force} discards them"
-        )
-    if action is Action.AWAIT_HANDOVER:
-        return f"{name} still claims the right to write. To fix: check its status and its operator"
-    if action is Action.AWAIT_FOLLOWER:
-        return (
-            f"{name} does not stream from this cluster's primary, so it could not take over. "
-            f"To fix: repair its stream; its condition Replicating names the cause"
-        )
-    return "the primary does not answer the operator"
-
-
-def _of_standby(cluster: Cluster, action: Action, record: Record) -> str:
-    """Say why a standby neither takes nor hands over the right to write."""
-    observed, source = cluster.observed, cluster.observed.source
-    own, name = observed.key.name, source_name(observed, cluster.context) or "the source"
-    anyway = f"pgherd promote {own} --force skips this check"
-    if action is Action.AWAIT_LEADER:
-        return f"the standby leader does not answer the operator. To fix: check the superuser's Secret; {anyway}"
-    if action is Action.AWAIT_WITNESSES or (action is Action.AWAIT_WAL and _lacks_own_end(observed, record)):
-        members = " and ".join(record.witnesses[:1]) or "the member that was the primary"
-        accept = f"pgherd promote {own} --force" if record.asks else f"pgherd demote {own} --follow {name} --force"
-        return f"the last commits may be only on {members}. To fix: start it; {accept} accepts their loss"
-    if action is Action.AWAIT_WAL:
-        return f"the last WAL of {name} has not arrived. If this lasts, repair the stream; {anyway}"
-    if action is Action.REFUSE_OTHER_DATA:
-        return (
-            f"{name} has the data of another cluster, or was upgraded or restored, and so cannot hand over. To fix: if "
-            f"it has the right data, add spec.standby again and recreate this standby. Otherwise stop it; {anyway}"
-        )
-    if isinstance(source, SourceServer) and _misses_wal(observed):
-        return (
-            f"{name} no longer has the WAL that this cluster needs, so stopping it would not help. To fix: add "
-            f"spec.standby again, and do what the condition Replicating says; {anyway}"
-        )
-    if isinstance(source, SourceServer):
-        return f"{_without_handover(source, name)}; {anyway}"
-    if isinstance(source, Silent) and source.may_archive:
-        return f"{name} may still write: its archive has not been silent for {SILENCE} s. Wait, or stop it; {anyway}"
-    if isinstance(source, Silent) and record.silent_since is not None:
-        since, until = timestamp(record.silent_since), timestamp(record.silent_since + SILENCE)
-        return f"{name} is silent since {since}, and counts as lost at {until}. If it is gone, run pgherd promote {own}"
-    fix = f"To fix: {_cure_of_alive(observed.source_cluster)}; " if isinstance(source, Alive) else ""
-    return f"{name} may still accept writes ({source.reason}). {fix}{anyway}"
-
-
-def _cure_of_alive(source: SourceCluster) -> str:
-    if source.is_waking:
-        return f"if it cannot start, run pgherd hibernate {source.key.name} -n {source.key.namespace}"
-    return "repair its login or its leader, or stop it"
-
-
-def _misses_wal(observed: Observed) -> bool:
-    fault = replication_fault(observed.leader.member) if observed.leader is not None else None
-    return fault is not None and fault.cause == Cause.WAL_MISSING
-
-
-def _lacks_own_end(observed: Observed, record: Record) -> bool:
-    leader = leader_server(observed)
-    return leader is not None and not writer.may_promote(record, leader.position)
-
-
-def _without_handover(source: SourceServer, name: str) -> str:
-    if source.accepts_writes:
-        return f"{name} accepts writes, so the clusters would diverge. Stop it, or make it a standby"
-    if source.record is None:
-        return (
-            f"{name} is in recovery, but does not stream from this cluster. Make it a standby of this one, or stop it"
-        )
-    return f"{name} has not handed over the right to write yet. If this lasts, check its spec.standby and its status"

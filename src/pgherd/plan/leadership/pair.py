@@ -10,6 +10,7 @@ from pgherd.desired.patroni.standby_section import SECTION, standby_change
 from pgherd.facts.observed import Observed
 from pgherd.facts.recovery_review import is_reviewed
 from pgherd.facts.replication_reports import timestamp
+from pgherd.facts.run_state import needs_start
 from pgherd.facts.source import Server, SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.comparison.managed_keys import dropped_keys
@@ -97,7 +98,24 @@ def own_state(observed: Observed, context: Context) -> Own | None:
         consent=resource.metadata.annotations.get(SOURCE_IS_GONE, ""),
         stops_early=bool(requested_stop(observed)),
         is_rival_reviewed=record is not None and is_reviewed(observed, timestamp(record.promoted_at)),
+        received=(observed.leader.position or 0) if observed.leader is not None else 0,
     )
+
+
+def stopped_state(observed: Observed, context: Context) -> Own | None:
+    """Return the rule's view of a cluster without members; None if it has members, or no data that could be written.
+
+    Without Patroni's state, the manifest stands in for the stored role. The pod then checks its volume
+    (:mod:`pgherd_instance.supervisor.stored_role`).
+    """
+    stored, resource = observed.known_state.configuration, observed.resource
+    if resource is None or not needs_start(observed.statefulset, observed.pods):
+        return None
+    wants_writes = context.postgresql.spec.standby is None
+    if isinstance(stored, Unknown) and not observed.volumes.retained:
+        return None
+    is_standby = not wants_writes if isinstance(stored, Unknown) else bool(stored.get(SECTION))
+    return Own(resource.metadata.uid, is_standby, wants_writes, None, source_uid=observed.source_cluster.uid)
 
 
 def must_ask(observed: Observed, context: Context) -> bool:

@@ -4,7 +4,7 @@
 
 Each standby keeps a :class:`~pgjobs.writer.Record`. A cluster *claims* the right if it accepts writes, or if its record
 names itself. It *holds* the right if it claims it, or if the source's record names it with a higher turn. Its *end* is
-where its own writes have stopped. The first matching row applies, and the last four need a standby with an end.
+where its own writes have stopped. The first matching row applies, and the last five need a standby with an end.
 
 ========================  ====================================================  =================================
 State                     Condition                                             Action
@@ -17,8 +17,23 @@ Holds                     The source claims too. Or it asks, and this cluster   
 Asks and holds            The leader has both ends and the source's WAL.        Promote.
 Asks                      The source has no record, and follows. The leader     Promote.
                           has its own end and the source's WAL.
+Asks                      The source is stopped. The leader lacks its end, or   Wait for the user.
+                          that end is unknown.
 Asks                      No sign of life for ``SILENCE`` seconds, or           Promote, and watch the source.
                           since the user has confirmed that it is gone.
+========================  ====================================================  =================================
+
+A source that starts or stops gives a sign of life. Patroni starts in its stored role, so a stopped cluster first
+looks at its standbys (:func:`may_start`):
+
+========================  ====================================================  =================================
+State                     Condition                                             Action
+========================  ====================================================  =================================
+Would start as a primary  A standby was promoted without its consent. Without   Wait for the user.
+                          ``standby``: the user has not accepted the fork.
+The same, ``standby``     The named cluster does not follow it.                 Wait for the user.
+Would start               A standby with members asks, and has not              Wait.
+                          recorded a sign of life.
 ========================  ====================================================  =================================
 
 * **A decision is stored only if the record is unchanged** since before the source was asked.
@@ -29,11 +44,11 @@ Asks                      No sign of life for ``SILENCE`` seconds, or           
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
-from pgherd.facts.source import Alive, Server, Silent, Source, SourceServer
+from pgherd.facts.source import Alive, Follower, Server, Silent, Source, SourceServer, Stopped
 from pgjobs.writer import SILENCE, ZERO, End, Position, Record, binding_end
 
 
@@ -56,6 +71,8 @@ class Own(NamedTuple):
     stops_early: bool = False
     """True if the user has stopped the replay, and so does not want the source's later WAL."""
     is_rival_reviewed: bool = False
+    received: int = 0
+    """The WAL position that the leader reports through Patroni."""
 
 
 class Action(Enum):
@@ -75,6 +92,8 @@ class Action(Enum):
     AWAIT_FOLLOWER = auto()
     AWAIT_HANDOVER = auto()
     AWAIT_WAL = auto()
+    AWAIT_STOPPED_SOURCE = auto()
+    """Its volumes may have commits that this cluster lacks."""
     REFUSE_OTHER_DATA = auto()
     REFUSE_TO_DISCARD = auto()
     """The source may have commits of its own."""
@@ -86,6 +105,41 @@ class Decision(NamedTuple):
     action: Action
     record: Record | None
     member: str = ""
+
+
+class Hold(Enum):
+    """Why a stopped cluster stays stopped."""
+
+    REPLACED = auto()
+    NO_SUCCESSOR = auto()
+    UNNOTICED = auto()
+    """A promotion that was decided before the start shows only some time later."""
+
+
+def may_start(own: Own, standbys: Sequence[Follower]) -> tuple[Hold, Follower | None] | None:
+    """Return what holds the start back, and the standby that causes it; None if the members may start.
+
+    A promoted standby counts even while it is stopped. It has commits that this cluster lacks, and may start again.
+    """
+    following = [one for one in standbys if one.is_standby]
+    if not own.is_standby:
+        for one in standbys:
+            if not one.is_standby and one.record.rival and not (own.wants_writes and one.is_reviewed):
+                return Hold.REPLACED, one
+        if not own.wants_writes and all(one.record.cluster != own.source_uid for one in following):
+            return Hold.NO_SUCCESSOR, None
+    return next(((Hold.UNNOTICED, one) for one in following if _may_be_promoted(one)), None)
+
+
+def _may_be_promoted(standby: Follower) -> bool:
+    """True if a silence or an unused confirmation could promote the standby at any moment."""
+    record = standby.record
+    is_counting = record.silent_since is not None if record.asks else standby.wants_writes
+    return standby.has_members and (is_counting or _is_confirmed(standby.consent, record))
+
+
+def _is_confirmed(consent: str, record: Record) -> bool:
+    return consent not in ("", record.consent)
 
 
 def is_undecided(own: Own) -> bool:
@@ -264,8 +318,9 @@ def _with_answer(own: Own, record: Record, leader: Position, source: SourceServe
 def _without_answer(own: Own, record: Record, source: Source, now: int) -> Decision:
     if not isinstance(source, Silent) or record.silent_since is None:
         return Decision(Action.AWAIT_ANSWER, record)
-    is_confirmed = own.consent not in ("", record.consent)
-    if source.may_archive or not (is_confirmed or now - record.silent_since >= SILENCE):
+    if isinstance(source, Stopped) and not own.stops_early and (source.end is None or own.received < source.end):
+        return Decision(Action.AWAIT_STOPPED_SOURCE, record)
+    if source.may_archive or not (_is_confirmed(own.consent, record) or now - record.silent_since >= SILENCE):
         return Decision(Action.AWAIT_SILENCE, record)
     return Decision(Action.PROMOTE, forced_promotion(own, source, now)._replace(end=record.end))
 

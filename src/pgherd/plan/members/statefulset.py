@@ -15,18 +15,19 @@ from pgherd.plan.apply import difference, is_foreign, refuse_other_program, taki
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
+from pgherd.plan.leadership.cluster_role import start_hold
 from pgherd.plan.leadership.pair import needs_source_archive
 from pgherd.plan.members.scaling import Scale
-from pgherd.plan.members.stopped_primary import second_writer_hold
 from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.members.zalando_statefulset import statefulset_differences
-from pgherd.plan.plan import Blocked
+from pgherd.plan.plan import START, Blocked
 from pgherd.plan.rollout_slots import after_others
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
 from pgherd.plan.volumes.consumers import plan_consumers
 from pgherd.plan.volumes.last_leader import plan_hibernation_mark
 from pgherd.plan.volumes.stale_state import plan_stale_state
-from pgherd.plan.volumes.start_order import START, why_not_start
+from pgherd.plan.volumes.start_mark import plan_start_mark
+from pgherd.plan.volumes.start_order import why_not_start
 
 RECHECK = 5.0
 RECHECK_MISSING = 10.0
@@ -58,6 +59,7 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
         return
     yield from plan_consumers(cluster)
     yield from plan_hibernation_mark(cluster, scale.replicas)
+    yield from plan_start_mark(cluster, scale.replicas)
     manifest = {**manifest, "spec": {**manifest["spec"], "replicas": scale.replicas}}
     if renews and cluster.context.verdicts.against_new_pods:
         yield Wait(reason="waiting for the missing object", seconds=RECHECK_MISSING)  # its creation causes no event
@@ -68,7 +70,7 @@ def plan_pods(cluster: Cluster, scale: Scale) -> Iterator[Step | Blocked]:
 
 def _start_refusal(cluster: Cluster) -> Blocked | None:
     reason = why_not_start(cluster)
-    return Blocked(START, reason, alarm=True) if reason else second_writer_hold(cluster)
+    return Blocked(START, reason, alarm=True) if reason else start_hold(cluster)
 
 
 def _not_yet(cluster: Cluster) -> Blocked | None:

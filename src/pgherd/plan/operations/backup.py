@@ -14,6 +14,7 @@ from pgherd.facts.archive import Archive, archive_of
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.run_state import RunState
 from pgherd.facts.view import fields
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
@@ -35,8 +36,8 @@ take a second backup.
 def back_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Take the backup on a streaming replica, or else on the leader."""
     patroni = cluster.observed.patroni
-    if cluster.postgresql.spec.hibernated and operation.is_running and not cluster.observed.instances:
-        return failed("the cluster was hibernated before the backup ended")
+    if cluster.run_state is RunState.STOPPED and operation.is_running:
+        return failed("the cluster was stopped before the backup ended")
     if not isinstance(patroni, PatroniCluster):
         return pending("Patroni is unreachable")
     archive = archive_of(patroni.members)

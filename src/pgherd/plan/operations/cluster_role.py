@@ -15,7 +15,8 @@ from pgherd.facts.members import MemberRole
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.source import SourceServer
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.leadership.cluster_role import cannot_follow, change_step, record_step
+from pgherd.plan.leadership.cluster_role import change_step, record_step
+from pgherd.plan.leadership.cures import cannot_follow
 from pgherd.plan.leadership.pair import RoleChange, leader_server, own_state, role_change
 from pgherd.plan.leadership.promised_data import lacks_promised_data
 from pgherd.plan.leadership.replay_stop import passes_stop

@@ -15,9 +15,11 @@ from datetime import datetime, timedelta
 
 from pgherd.api.operation import Phase
 from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.run_state import RunState
 from pgherd.fields.operation_kinds import Queueing
 from pgherd.fields.operation_stages import RESCUES, Stage, StageName, stage_of
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.leadership.cluster_role import start_hold
 from pgherd.plan.operations.backup import back_up
 from pgherd.plan.operations.cluster_role import demote, promote
 from pgherd.plan.operations.confirm import confirm
@@ -39,6 +41,7 @@ from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.operations.transfer import transfer
 from pgherd.plan.operations.upgrade import prevent_retry, upgrade
 from pgherd.plan.steps import Step, Wait
+from pgjobs.keys import CREATED_BY
 
 PLANNERS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
     "Switchover": switch_over,
@@ -166,7 +169,7 @@ def _next(cluster: Cluster, operation: PostgresOperation, find_obstacle: FindObs
     if planner is None:
         return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(PLANNERS)}")
     obstacle = None if operation.is_running else _not_startable(cluster, operation)
-    progress = obstacle or _naming_stop(cluster, planner(cluster, operation))
+    progress = obstacle or _unless_stopped(cluster, operation, planner(cluster, operation))
     if reason := next(filter(None, map(find_obstacle, progress.act)), ""):
         progress = running(reason) if operation.is_running else pending(reason)
     progress = apply_stage(cluster, operation, progress)
@@ -179,17 +182,19 @@ def _next(cluster: Cluster, operation: PostgresOperation, find_obstacle: FindObs
     return failed(f"it could not begin within {spec.starting_deadline_seconds} s: {cause}")
 
 
-def _naming_stop(cluster: Cluster, progress: Progress) -> Progress:
-    """Give the cause if an operation waits for members that no pod will bring back."""
-    observed, spec = cluster.observed, cluster.postgresql.spec
-    if progress.phase is not Phase.PENDING or observed.instances:
+def _unless_stopped(cluster: Cluster, operation: PostgresOperation, progress: Progress) -> Progress:
+    """Refuse an operation that waits for members which no pod will bring back. The operator's own ones wait."""
+    resource, name = cluster.observed.resource, cluster.observed.key.name
+    if progress.phase is not Phase.PENDING or cluster.observed.instances or resource is None:
         return progress
-    if spec.hibernated:
-        return replace(progress, message=f"the cluster is hibernated. To fix: pgherd wake {observed.key.name}")
-    if spec.standby is not None and observed.is_stopped_primary:
-        cause = "no member runs, because the cluster stopped as a primary and has spec.standby"
-        return replace(progress, message=f"{cause}. To fix: see pgherd status {observed.key.name}")
-    return progress
+    if cluster.run_state is RunState.STARTING and (hold := start_hold(cluster)) is not None and hold.needs_user:
+        cause = f"no member runs, because their start is held back. To fix: see pgherd status {name}"
+    elif cluster.run_state is RunState.STOPPED:
+        cause = f"the cluster {resource.stop.state}. To fix: {resource.stop.start_command}"
+    else:
+        return progress
+    is_own = operation.metadata.annotations.get(CREATED_BY) == "operator"
+    return replace(progress, message=cause) if is_own else failed(cause)
 
 
 def _not_startable(cluster: Cluster, operation: PostgresOperation) -> Progress | None:

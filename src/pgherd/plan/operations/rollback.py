@@ -73,6 +73,8 @@ def _keeps(member: Instance, identifier: str) -> bool:
 def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
     """Choose the method, and record it in the first step."""
     arguments, leader = operation.spec.arguments, cluster.observed.leader
+    if cluster.context.is_standby:
+        return failed("a standby cluster has the data of its source. To fix: promote it first")
     kept = member_with_previous_data(cluster)
     if kept is None or kept[1].spare == "true":
         if awaited := awaited_keeper(cluster):

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from pgherd.api.operation import Phase
+from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.operations import OperationStep, PostgresOperation
@@ -148,6 +149,8 @@ def interruption(switch: Switch) -> str:
     """Return why the preparation cannot continue; empty if it can."""
     if switch.has_lost_volume:
         return f"the volume of {switch.name} was lost before the switch, so the cluster keeps its data"
+    if switch.cluster.context.is_standby or switch.cluster.observed.dynamic.get(SECTION):
+        return "spec.standby was added, and a standby cluster has the data of its source; nothing has changed"
     has_other_primary = switch.primary is not None and switch.primary.name != switch.name
     if has_other_primary and switch.begun.age(switch.cluster.now) > ACKNOWLEDGED_WITHIN:
         return f"{switch.name} is no longer the leader; nothing has changed"

@@ -261,16 +261,17 @@ def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
 
 def _stopped(observed: Observed) -> DerivedCondition:
     """Return ``Ready`` for a cluster that has no primary, and whose manifest asks for none."""
-    if not (isinstance(observed.manifest, Postgresql) and observed.manifest.spec.hibernated):
-        return DerivedCondition(ConditionType.READY, False, Reason.NO_INSTANCES, "spec.numberOfInstances is 0")
-    state = f"{_NO_WRITES}, and the hibernation is not complete" if observed.instances else "the cluster is hibernated"
-    message = f"{state} (spec.hibernated); pgherd wake {observed.key.name} starts it"
+    reason, message = Reason.NO_INSTANCES, "spec.numberOfInstances is 0"
+    if isinstance(observed.manifest, Postgresql) and observed.manifest.spec.hibernated:
+        incomplete = f"{_NO_WRITES}, and the hibernation is not complete"
+        state = incomplete if observed.instances else "the cluster is hibernated"
+        reason, message = Reason.HIBERNATED, f"{state} (spec.hibernated); pgherd wake {observed.key.name} starts it"
     position = observed.known_state.position
     if position is not None and position.is_end and not observed.instances:
         message += f". Its commits end at the WAL position {position}"
     elif position is not None and position.lacks_end and not observed.instances:
         message += ". Its primary has not recorded where its commits end"
-    return DerivedCondition(ConditionType.READY, False, Reason.HIBERNATED, message)
+    return DerivedCondition(ConditionType.READY, False, reason, message)
 
 
 def _writable(facts: StatusFacts, primary: Instance) -> DerivedCondition:

@@ -68,7 +68,7 @@ def _from_archive(observed: Observed, previous: StoredStatus) -> Iterator[Derive
 
 def _cure(observed: Observed, at: str) -> str:
     copy = 'copy any missing rows from a clone (see "Recover from a disaster" in the manual)'
-    return f". To fix: {copy}, then run {review_command(observed, at)}"
+    return f". To fix: {copy}, then run {review_command(observed.key, at)}"
 
 
 def namesake_warnings(observed: Observed) -> Iterator[FieldWarning]:

@@ -62,7 +62,7 @@ def _two_writers(facts: StatusFacts, leader: Member | None) -> str:
     record = record_in(observed.dynamic)
     if facts.context is not None and has_second_writer(observed):
         other = source_name(observed, facts.context)
-        command = review_command(observed, timestamp(record.promoted_at)) if record and record.rival else ""
+        command = review_command(observed.key, timestamp(record.promoted_at)) if record and record.rival else ""
         if_meant = f"run {command}" if command and not facts.context.is_standby else "remove spec.standby"
     elif report is not None and report.second_writer:
         other, if_meant = report.second_writer, f"see the status of {report.second_writer}"

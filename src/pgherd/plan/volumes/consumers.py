@@ -6,7 +6,7 @@ these commits, and its promotion would lose them.
 
 Invariant: a consumer is recorded before the step that ends its stream. The wait for it ends after ``PATIENCE``, because
 it may be gone for good. A stream does not prove that the last WAL has arrived, so a promotion compares positions
-(:mod:`pgherd.plan.leadership.hibernated_source`).
+(:mod:`pgherd.plan.leadership.right_to_write`).
 """
 
 from __future__ import annotations

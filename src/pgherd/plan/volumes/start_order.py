@@ -17,8 +17,6 @@ from __future__ import annotations
 
 from pgherd.plan.cluster import Cluster
 
-START = "the start of the members"
-
 
 def starts_alone(cluster: Cluster) -> bool:
     """True if member 0 must become the leader before other members start."""

@@ -14,6 +14,7 @@ from pgherd.forecast.forecast import forecast
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.pair import poll_interval
 from pgherd.plan.operations.cluster_role import demote
+from pgherd.plan.operations.restore import PREPARE
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchDynamicConfiguration
 from pgjobs.replication import TAG, Cause, Mode, Stage
@@ -279,3 +280,18 @@ def test_the_status_says_that_neither_cluster_writes_after_the_first_edit(holder
     dynamic = FOLLOWS | as_patch(Record(OWN, 1, holder, HERE.end))
     ready = conditions(STANDBY_LEADER, REPLICA, spec=STANDBY, dynamic=dynamic)["Ready"]
     assert ("neither accepts writes until one of them loses spec.standby" in ready) is is_said
+
+
+@pytest.mark.parametrize(("stage", "phase", "waits"), [("Preparing", "Failed", False), ("Switching", "Running", True)])
+def test_a_demotion_and_a_restore_in_place_never_overlap(stage: str, phase: str, waits: bool) -> None:
+    """The restore gives way until its point of no return, and the demotion after it."""
+    step = {"name": PREPARE, "startTime": "2026-03-02T11:59:50Z", "before": {"member": "acid-demo-0"}}
+    status = {"phase": "Running", "stage": stage, "startTime": step["startTime"], "steps": [step]}
+    request = operation("Restore", status=status, at="latest")
+    dynamic = as_patch(Record(OWN, holder=OWN))
+    cluster = make_cluster([LEADER, REPLICA], spec=STANDBY, was={}, dynamic=dynamic, extra=[request], paused=waits)
+    cluster = answering(cluster, FOLLOWER)
+    written = lines(plan_cluster(cluster), "operations")[0]
+    assert phase in written
+    assert ("spec.standby was added" in written) != waits
+    assert any(line.startswith("become a standby") for line in told(cluster)) != waits

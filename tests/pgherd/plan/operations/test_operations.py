@@ -281,13 +281,19 @@ def test_a_backup_without_an_archive_is_refused() -> None:
     assert told([LEADER, REPLICA], operation("Backup")) == [write("Failed", NO_ARCHIVE)]
 
 
-def test_operations_of_a_hibernated_cluster_ask_to_wake_it() -> None:
-    asleep: dict[str, Any] = {"spec": {"hibernated": True}, "patroni": "no pod runs"}
+@pytest.mark.parametrize(
+    ("stop", "refusal"),
+    [
+        ({"hibernated": True}, "the cluster is hibernated. To fix: pgherd wake acid-demo"),
+        ({"numberOfInstances": 0}, "the cluster is scaled to zero. To fix: pgherd scale acid-demo 1"),
+    ],
+)
+def test_operations_of_a_stopped_cluster_are_refused(stop: dict[str, Any], refusal: str) -> None:
+    asleep: dict[str, Any] = {"spec": stop, "patroni": "no pod runs"}
     for action in ("Backup", "Switchover", "Pause"):
-        (line,) = told([], operation(action), **asleep)
-        assert line == write("Pending", "the cluster is hibernated. To fix: pgherd wake acid-demo")
+        assert told([], operation(action), **asleep) == [write("Failed", refusal)]
     begun = operation("Backup", status=running("base backup", "11:59:00", member=ONE))
-    assert told([], begun, **asleep) == [write("Failed", "the cluster was hibernated before the backup ended")]
+    assert told([], begun, **asleep) == [write("Failed", "the cluster was stopped before the backup ended")]
 
 
 def test_a_backup_on_spilo_is_polled_until_the_pod_names_this_request() -> None:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 import pytest
 
-from pgjobs.keys import SOURCE_HIBERNATED_AT, SOURCE_IS_GONE
+from pgjobs.keys import RECOVERY_REVIEWED, SOURCE_HIBERNATED_AT, SOURCE_IS_GONE
 from pgjobs.writer import format_lsn
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
@@ -63,6 +64,17 @@ def request_promotion_in_vain(standby: Cluster, cause: str) -> None:
     confirmed = {SOURCE_IS_GONE: "as by pgherd promote"}
     standby.api.merge(standby.path, {"metadata": {"annotations": confirmed}, "spec": {"standby": None}})
     eventually(lambda: cause in standby.condition("Progressing").get("message", ""), "the promotion is held back")
+
+
+def accept_fork(source: Cluster, standby: Cluster) -> None:
+    """Follow the cure of a source that does not start beside its promoted standby."""
+    cause = f"{standby.name} was promoted in the place of this cluster"
+    eventually(lambda: source.pods() or cause in source.condition("Progressing").get("message", ""), "it is decided")
+    assert not source.pods()
+    (time,) = re.findall(
+        f"postgresql {standby.name} {RECOVERY_REVIEWED}=(\\S+Z)", source.condition("Progressing")["message"]
+    )
+    standby.api.merge(standby.path, {"metadata": {"annotations": {RECOVERY_REVIEWED: time}}})
 
 
 def missing_rows(cluster: Cluster, writer: Writer) -> set[int]:
@@ -172,7 +184,7 @@ def test_a_hibernated_standby_follows_the_position_of_its_source(machine: Platfo
     command(machine, "wake", standby.name)
     eventually(lambda: standby.condition("Ready").get("status") == "True", "the standby has a leader")
 
-    request_promotion_in_vain(standby, f"hibernated with WAL up to {last}")
+    request_promotion_in_vain(standby, f"stopped with WAL up to {last}")
 
 
 def test_a_deletion_that_keeps_the_volumes_waits_for_the_standby(machine: Platform) -> None:
@@ -212,6 +224,7 @@ def test_a_replaced_source_does_not_wake_as_a_second_writer(machine: Platform, s
     assert not source.pods()
 
     machine.api.merge(source.path, {"spec": {"standby": None}})
+    accept_fork(source, standby)
     source.wait_settled(members=2)
     assert not source.ask("SELECT pg_is_in_recovery()")
 
@@ -319,16 +332,18 @@ def test_the_kept_volume_of_a_source_does_not_start_in_a_standby(machine: Platfo
     assert source.ask("SELECT pg_is_in_recovery()"), "a standby's own volume starts"
 
 
-def test_a_source_starts_only_after_its_promoted_standby_has_stopped(machine: Platform) -> None:
-    source, standby = source_and_standby(machine, "acid-returned", members=1)
-    standby.change(numberOfInstances=2)
-    standby.wait_settled(members=2)
-    end = hibernate(machine, source)
-    eventually(lambda: has_reached(standby, end), "the standby has every commit")
+@pytest.mark.parametrize("stop", [{"hibernated": True}, {"numberOfInstances": 0}], ids=["hibernated", "zero"])
+def test_a_source_starts_beside_its_promoted_standby_only_as_a_fork(machine: Platform, stop: dict[str, object]) -> None:
+    source, standby = source_and_standby(machine, f"acid-returned-{len(str(stop))}", members=1)
+    source.change(**stop)
+    named = "Its commits end at the WAL position "
+    eventually(lambda: not source.pods() and named in source.condition("Ready")["message"], "the source stops")
+    eventually(lambda: has_reached(standby, source.condition("Ready")["message"].rpartition(" ")[2]), "it has all")
     command(machine, "promote", standby.name)
 
-    standby.change(hibernated=True)
-    source.change(hibernated=False)
+    start = ("wake", source.name) if "hibernated" in stop else ("scale", source.name, "1")
+    assert "was promoted in the place of this cluster" in " ".join(command(machine, *start).split())
+    accept_fork(source, standby)
 
-    eventually(source.pods, "the source starts")
-    assert not standby.pods()
+    source.wait_settled(members=1)
+    assert not source.ask("SELECT pg_is_in_recovery()")

@@ -1,4 +1,4 @@
-"""A standby is not promoted while the volumes of its hibernated source have WAL that it lacks."""
+"""A standby is not promoted while the volumes of its stopped source have WAL that it lacks."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ import pytest
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.key import Key
 from pgherd.facts.patroni_state import LeaderPosition
-from pgherd.facts.source import Alive, Silent, SourceCluster
-from pgherd.plan.leadership.hibernated_source import StoreSourcePosition
+from pgherd.facts.source import SourceCluster
+from pgherd.observe.source_cluster import noted_stop
+from pgherd.plan.leadership.source_position import StoreSourcePosition
 from pgherd.plan.planner import plan_cluster
 from pgjobs.keys import SOURCE_HIBERNATED_AT
 from pgjobs.writer import Record, as_patch
@@ -27,9 +28,10 @@ def promotion(position, service="acid-source", stored="", leader=WITHOUT_STREAM,
     metadata = {"annotations": CONFIRMED["annotations"] | ({SOURCE_HIBERNATED_AT: stored} if stored else {})}
     cluster = make_cluster([leader.but(position=1000)], spec={}, was=was, dynamic=dynamic, metadata=metadata)
     key = Key("far", "acid-source") if service else Key("", "")
-    source = SourceCluster(name=service, key=key, hibernated_at=position, running_member=running_member)
-    cluster = replace(cluster, observed=replace(cluster.observed, source_cluster=source))
-    return plan_cluster(answering(cluster, Silent("no route")))
+    command = "pgherd wake acid-source" if position else ""
+    source = SourceCluster(name=service, key=key, start_command=command, running_member=running_member)
+    source = replace(source, stopped_at=position, noted_stop=noted_stop(stored))
+    return plan_cluster(answering(seeing(cluster, source_cluster=source), source.without_answer("no route")))
 
 
 @pytest.mark.parametrize("position", [None, LeaderPosition(1000, is_end=True), LeaderPosition(999)])
@@ -44,7 +46,7 @@ def test_a_standby_that_lacks_wal_waits_for_the_user(is_end):
     (held,) = (one for one in made.blocked if one.what == "the promotion")
     assert held.needs_user
     assert held.because == (
-        "acid-source was hibernated with WAL up to 0/3E9, which acid-demo-0 has not received. To fix: "
+        "acid-source was stopped with WAL up to 0/3E9, which acid-demo-0 has not received. To fix: "
         "pgherd wake acid-source -n far, wait until acid-demo streams from its primary, hibernate acid-source again, "
         "and run pgherd promote acid-demo; with --force, that command accepts the loss"
     )
@@ -55,16 +57,6 @@ def test_a_source_that_has_not_recorded_its_end_holds_the_promotion_back():
     (held,) = (one for one in promotion(LeaderPosition(999, lacks_end=True)).blocked if one.what == "the promotion")
     assert held.needs_user
     assert "has not recorded where its commits end, so acid-demo-0 may lack some. To fix: pgherd wake" in held.because
-
-
-def test_a_source_that_wakes_holds_the_promotion_back():
-    dynamic = {SECTION: {"host": "acid-source"}} | as_patch(Record(OWN, asks=True))
-    was = {"standby": {"standby_host": "acid-source"}}
-    cluster = make_cluster([WITHOUT_STREAM], spec={}, was=was, dynamic=dynamic, metadata=CONFIRMED)
-    source = SourceCluster(name="acid-source", key=Key("far", "acid-source"), is_waking=True)
-    made = plan_cluster(answering(seeing(cluster, source_cluster=source), Alive("its manifest starts it again")))
-    assert PROMOTE not in effects(made)
-    assert any("if it cannot start, run pgherd hibernate acid-source -n far;" in one.because for one in made.blocked)
 
 
 def test_a_standby_of_the_replicas_is_told_to_follow_the_primary():
