@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import hashlib
+from collections.abc import Iterable
+
 from msgspec import UNSET, Struct, UnsetType
 
 from pgjobs.declared import Declared
 
+ANY_CHANGES = "any"
+
 
 class CutoverArguments(Struct, frozen=True, kw_only=True):
-    """The arguments that these jobs share. ``rollback`` and ``copy`` have no others."""
+    """The arguments that these jobs share. ``copy`` has no others."""
 
     version: str = ""
     """The major version of the data that the request concerns."""
@@ -25,6 +30,29 @@ class UpgradeArguments(CutoverArguments, frozen=True, kw_only=True):
     """Let a replica keep the previous data."""
     declared: Declared | UnsetType = UNSET
     """What the manifest declares, for the fixes of the checks. Omitted if it declares nothing."""
+
+
+class RollbackArguments(CutoverArguments, frozen=True, kw_only=True):
+    """The arguments of ``rollback``."""
+
+    undo: str = ANY_CHANGES
+    """The :func:`changes_id` of the changes of the schema that it may undo. Empty allows none."""
+
+
+class RollbackPreview(Struct, frozen=True, kw_only=True):
+    """The answer to ``preview-rollback``: how the previous version would differ, although it has every row."""
+
+    changes: list[str]
+    """The changes of the schema that the rollback undoes."""
+    refused: list[str]
+    """The changes of roles and databases that the previous version refuses."""
+    refreshed: list[str]
+    """The materialized views that it refreshes."""
+
+
+def changes_id(changes: Iterable[str]) -> str:
+    """Return a short name for exactly these changes. Its prefix keeps YAML from reading it as a number."""
+    return "changes-" + hashlib.sha256("\0".join(sorted(changes)).encode()).hexdigest()[:12]
 
 
 class RestoreArguments(CutoverArguments, frozen=True, kw_only=True):

@@ -11,6 +11,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+import msgspec
+
 from pgherd.api.operation import GROUP, KIND, VERSION
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
@@ -26,20 +28,26 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Scenario
-from pgherd.errors import PgherdError
+from pgherd.errors import PgherdError, UnknownJob
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.upgrades import PreviousData, read_previous_data
 from pgherd.fields.copies import EMPTY_UNLOGGED
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
+from pgherd.kube.jobs import submit
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import POSTGRESQLS
+from pgherd.kube.resources import PODS, POSTGRESQLS
 from pgherd.plan.operations.version import upgrade_name
+from pgjobs import PREVIEW_ROLLBACK, Request
+from pgjobs.cutover import ANY_CHANGES, RollbackPreview, changes_id
 from pgjobs.keys import LOGICAL_UPGRADE, UPGRADE_FAILED_AT
 
 TAKEN_UP_WITHIN = 60.0
 """Seconds to wait for the operator to create the upgrade operation."""
 PAUSE = 0.5
 LOSSLESS = {"lossless": "true"}
+PREVIEWED_WITHIN = 600.0
+"""Seconds in which the primary compares the schemas."""
+REFRESHES = "The switch repeats the refreshes of materialized views, which then show the current rows."
 DATABASES = "SELECT to_json(datname) FROM pg_database WHERE datallowconn AND datname <> 'template1' ORDER BY datname"
 WRITTEN = """
 SELECT current_database() || '.' || schemaname || '.' || relname || ': ' || n_tup_ins || ' rows inserted, '
@@ -98,6 +106,8 @@ async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
             for each in names:
                 await _preview(session, each, target)
                 (await _edit(session, each, target)).announce(output.warn)
+            if target.logical:
+                output.say(REFRESHES)
             question = f"Upgrade {', '.join(names)} on {session.server} to PostgreSQL {target.version}?"
             confirm(f"{question} Nothing stops before every check has passed. {PAUSE_IMPACT}", yes=target.yes)
         for each in names:
@@ -202,10 +212,41 @@ async def roll_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bo
         elif previous is None or not previous.follow:
             await _tell_loss(session, await primary(session, name, members), members.superuser, previous)
         else:
-            promised |= LOSSLESS
+            undone = await _tell_differences(session, members.leader.name)
+            promised |= LOSSLESS | ({"undo": undone} if undone else {})
             consequence = "" if dry_run else await _promise_no_loss(session, name)
+            if undone and not dry_run:
+                consequence = f"The changes of the schema are undone. {consequence}"
     request = OperationRequest("Revert", yes=yes, dry_run=dry_run, preconditions=promised, consequence=consequence)
     await ask(invocation, name, request)
+
+
+async def _tell_differences(session: Session, leader: str) -> str:
+    """Print what a rollback does not keep apart from rows. Return the argument that accepts it; empty if none does."""
+    request, pod = Request(kind=PREVIEW_ROLLBACK), PODS.at(session.namespace, leader)
+    try:
+        answer = await submit(session.kube, pod, request, timeout=PREVIEWED_WITHIN, reads=True)
+    except PgherdError as error:
+        output.note(f"cannot compare the schemas: {error}", style="yellow")
+        if not isinstance(error, UnknownJob):
+            output.say(f"The rollback fails if the schema has changed. {REFRESHES}")
+            return ""
+        output.say("The rollback undoes all changes of the schema, and all refreshes of materialized views.")
+        return ANY_CHANGES
+    preview = msgspec.convert(answer, RollbackPreview)
+    undone = changes_id(preview.changes) if preview.changes else ""
+    for heading, lines in (
+        (f"The rollback undoes these changes of the schema (id {undone}):", preview.changes),
+        ("It cannot keep these changes of roles and databases:", preview.refused),
+        ("It refreshes these materialized views, which then show the current rows:", preview.refreshed),
+    ):
+        if lines:
+            output.say(heading)
+        for line in lines:
+            output.verbatim(f"  {line}")
+    if undone:
+        output.say("A migration tool keeps its rows, so it still lists undone migrations as applied.")
+    return undone
 
 
 async def _promise_no_loss(session: Session, name: str) -> str:
@@ -248,4 +289,4 @@ async def _tell_loss(session: Session, leader: str, superuser: str, previous: Pr
         output.say(f"  {line}")
     output.say(f"Counting began at {since} UTC, so the counts can include earlier writes, which stay.")
     output.say("Later writes that were not counted, such as those on another primary, are lost too.")
-    output.say("So are TRUNCATE, new and dropped tables, and all other changes of definitions, which are not counted.")
+    output.say("So are TRUNCATE, refreshes of views, and all changes of definitions, which are not counted.")

@@ -150,10 +150,11 @@ KINDS: Mapping[str, OperationKind] = {
     "Revert": OperationKind(
         "The cluster rolls back to the previous data, from before an upgrade or restore.",
         {
-            "lossless": "`true` fails instead of losing a write",
+            "lossless": "`true` fails instead of losing a write or a change of the schema",
+            "undo": "the changes of the schema that it may lose nevertheless: the id that `--back` prints, or `any`",
             "identifier": "fail unless the previous data has this system identifier",
         },
-        preconditions=("lossless", "identifier"),
+        preconditions=("lossless", "undo", "identifier"),
         consequence=f"All writes since the last upgrade, restore or rollback will be lost. {PAUSE_IMPACT}",
         restarts="Restarts all members on the data from before an upgrade or a restore.",
         disturbs=True,

@@ -20,6 +20,7 @@ from pgjobs import Answer, InvalidArguments, Request
 QUERIES = {
     pgjobs.NAME_DATA: "jobs.restore.name_data:answer",
     pgjobs.DELETE_PREVIOUS_DATA: "jobs.upgrade.delete_previous:answer",
+    pgjobs.PREVIEW_ROLLBACK: "jobs.logical_upgrade.begin:preview_rollback",
     pgjobs.CHECK_TRANSFER: "jobs.transfer.main:check_servers",
     pgjobs.COMPARE_TRANSFER: "jobs.transfer.main:compare_tables",
     pgjobs.ABANDON_TRANSFER: "jobs.transfer.main:abandon",

@@ -226,8 +226,12 @@ def _setting(key: Key, value: str | None, database: str) -> sql.Composed:
     parts = subject.format(role, sql.Identifier(database)), sql.Identifier(key.name)
     if value is None:
         return sql.SQL("ALTER {} RESET {}").format(*parts)
-    values = _elements(key.name, value) if _is_list(key.name) else [value]
-    return sql.SQL("ALTER {} SET {} TO {}").format(*parts, sql.SQL(", ").join(map(sql.Literal, values)))
+    return sql.SQL("ALTER {} SET {} TO {}").format(*parts, literals(key.name, value))
+
+
+def literals(setting: str, value: str) -> sql.Composed:
+    """Return a stored value as SET takes it, which quotes each element of some lists."""
+    return sql.SQL(", ").join(map(sql.Literal, _elements(setting, value) if _is_list(setting) else [value]))
 
 
 def _privilege(key: Key, value: str | None, database: sql.Composable) -> sql.Composed:

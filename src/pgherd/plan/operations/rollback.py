@@ -4,7 +4,8 @@ A rollback is a single write of the previous system identifier into Patroni's st
 ``--back`` warns about this.
 
 After a logical upgrade, the previous version can replicate from the new one. The rollback is then a reverse cutover and
-loses nothing (:mod:`.cutover`). With the argument ``lossless``, no other method is used.
+loses nothing (:mod:`.cutover`). With the argument ``lossless``, no other method is used, and the job undoes only
+the changes of the schema that the argument ``undo`` names.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from pgherd.plan.operations.version import annotate
 from pgherd.plan.steps import Step
 from pgjobs import ROLLBACK, Goal, Request
 from pgjobs import Phase as JobPhase
-from pgjobs.cutover import CutoverArguments
+from pgjobs.cutover import ANY_CHANGES, RollbackArguments
 from pgjobs.keys import UPGRADE_FAILED_AT
 
 ROLL_BACK = "the former data lead"
@@ -83,8 +84,7 @@ def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
     instance, previous = kept
     if arguments.get("identifier", previous.identifier) != previous.identifier:
         return failed("the previous data has been replaced since the request. To fix: check the cluster, and ask again")
-    # A misspelled value must not permit a loss.
-    is_lossless = arguments.get("lossless", "false") != "false"
+    is_lossless = _is_lossless(operation)
     if is_lossless and not previous.follow:
         return _would_lose_writes(cluster, previous)
     if is_lossless and leader is None:
@@ -105,6 +105,11 @@ def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
     step = OperationStep(name=ROLL_BACK, before=before)
     message = f"{instance.name} is rolling back to its previous data, PostgreSQL {previous.version}"
     return running(message, step, *_rollback_steps(cluster, operation, instance, step))
+
+
+def _is_lossless(operation: PostgresOperation) -> bool:
+    # A misspelled value must not permit a loss.
+    return operation.spec.arguments.get("lossless", "false") != "false"
 
 
 def _would_lose_writes(cluster: Cluster, previous: PreviousData) -> Progress:
@@ -156,7 +161,9 @@ def _rollback_steps(
     if begun.before.get("follow"):
         if instance is None or not instance.is_healthy:
             return ()
-        request = Request.of(ROLLBACK, CutoverArguments(version=version), id=job_id(operation), goal=Goal.PAUSE)
+        undo = operation.spec.arguments.get("undo", "" if _is_lossless(operation) else ANY_CHANGES)
+        arguments = RollbackArguments(version=version, undo=undo)
+        request = Request.of(ROLLBACK, arguments, id=job_id(operation), goal=Goal.PAUSE)
         change = step_in(instance, operation, TakeOver, request=request, address=instance.address, target=version)
     resource = cluster.observed.resource
     is_marked = (

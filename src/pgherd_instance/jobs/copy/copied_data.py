@@ -12,7 +12,7 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -41,6 +41,10 @@ KEEP_WAL = {"archive_mode": "on", "archive_command": ""}
 """Without a command, PostgreSQL keeps the new timeline's files until the cluster's own server archives them."""
 
 
+class _NotUpgradable(InstanceError):
+    """The copy has recovered, but the new version refuses it."""
+
+
 @dataclass(frozen=True)
 class Copy:
     """A copy in the staging directory ``layout.data``, which will become ``data``.
@@ -55,6 +59,8 @@ class Copy:
     """Set for a recovery from an archive."""
     is_clone: bool = False
     """True if it must reach no other server during its upgrade, in which the user's event triggers run."""
+    examine: Callable[[str], None] | None = None
+    """Gets the connection string of a copy that has been recovered, before its upgrade changes it."""
 
     @classmethod
     def beginning(cls, patroni: Mapping[str, Any], data: Path, *, is_clone: bool = False) -> Copy:
@@ -91,8 +97,11 @@ class Copy:
             else:
                 timelines.resume(self.layout, self.layout.data, self.target, environment)
             return
-        with _apart_from_source(self.layout.data) as log:
-            self.upgrade(settings, environment, log)
+        try:
+            with _apart_from_source(self.layout.data) as log:
+                self.upgrade(settings, environment, log)
+        except _NotUpgradable as error:
+            raise InstanceError(f"{error}. {_workaround(source)}") from None
         journal.write(self.layout, Journal(Phase.FINISH, source, self.target))
 
     def continue_wal(
@@ -118,7 +127,7 @@ class Copy:
         source = major_of(self.layout.data)
         self._create_new_cluster(source, settings, environment, log)
         if failure := pg_upgrade(self.layout, source, self.target):
-            raise InstanceError(f"{failure}. {_workaround(source)}")
+            raise _NotUpgradable(failure)
         logger.info("upgraded the data from PostgreSQL %s to %s", source, self.target)
         delete_scratch(self.layout.data)
         self.layout.new.rename(self.layout.data)
@@ -145,6 +154,8 @@ class Copy:
         layout = self.layout
         with recovered(layout.data, self._programs(source), settings, environment, log, self.check) as socket:
             conninfo = make_conninfo(host=socket, user=layout.superuser.name, dbname="postgres")
+            if self.examine:
+                self.examine(conninfo)
             if self.is_clone:
                 remote_access.disable(conninfo)
             share = run(layout, [layout.program(self.target, "pg_config"), "--sharedir"]).stdout.strip()
@@ -152,8 +163,7 @@ class Copy:
             problems = [*map(str, obstacles.find(conninfo, self.target, Path(share) / "extension"))]
             problems += map(str, older_target.find(conninfo, self._programs(self.target), upgrades_copy=True))
             if problems:
-                complaints = "; ".join(problems)
-                raise InstanceError(f"cannot upgrade to PostgreSQL {self.target}: {complaints}. {_workaround(source)}")
+                raise _NotUpgradable(f"cannot upgrade to PostgreSQL {self.target}: {'; '.join(problems)}")
             new_cluster.create_cluster(layout, self.target, conninfo)
             older_target.adapt_copy(conninfo, self._programs(self.target))
             with sessions.connect(conninfo) as server:

@@ -10,11 +10,12 @@ changes are copied while no client can reach either server.
    WAL, and the next attempt starts over.
 3. When the lag is small, the old server stops, as in an in-place upgrade (``pgherd_instance.jobs.upgrade``).
    The new one replicates until clients pause (:mod:`follower`).
-4. :mod:`handover` starts both servers privately. It transfers the last changes, and the sequences and roles
-   (:mod:`differences`), which logical replication omits. A crash up to this point returns to the old version.
+4. :mod:`handover` starts both servers privately. It compares the :mod:`schemas`, and transfers the last changes and
+   what logical replication omits: sequences, roles (:mod:`differences`), owners and refreshes (:mod:`views`). A crash
+   up to this point returns to the old version.
 5. The directories are swapped and the new version serves. The old data stays intact for a :mod:`rollback`.
 
-The downtime does not depend on the size of the data or the number of tables.
+The downtime does not depend on the size of the data.
 
 A second cluster would force clients and backups to move. Blocking clients through ``pg_hba.conf`` could leave them
 locked out after a crash. ``pg_createsubscriber`` needs PostgreSQL 17. Patroni's permanent slots lag on replicas, so

@@ -5,11 +5,14 @@ If either raises InstanceError, the current version keeps serving.
 
 from __future__ import annotations
 
+import contextlib
 import math
 import time
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
+
+import psycopg
 
 from pgherd_instance.generations import previous
 from pgherd_instance.generations.journal import Journal, Kind
@@ -17,15 +20,17 @@ from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.cutover import checks
 from pgherd_instance.jobs.cutover.prepare import job_type
 from pgherd_instance.jobs.cutover.stop import stop_the_server
-from pgherd_instance.jobs.logical_upgrade import differences, obstacles, preparation, publisher, rollback
+from pgherd_instance.jobs.logical_upgrade import differences, obstacles, preparation, publisher, rollback, schemas
 from pgherd_instance.jobs.logical_upgrade.follower import Subscriber
 from pgherd_instance.jobs.logical_upgrade.subscriber import Monitor
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import older_target, postmaster, sessions
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.system import lock, tablespaces
+from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import major_of
-from pgjobs import Goal, Phase
+from pgjobs import Goal, Phase, Request
+from pgjobs.cutover import RollbackArguments, RollbackPreview
 
 STAYS_READY = 30.0
 """Seconds of lag after which a job is no longer ready. Operators up to 0.3.0 fail a switch that meets this change."""
@@ -44,7 +49,7 @@ def upgrade(job: Job, request: Journal) -> None:
     own_extensions.create_again(layout)
     delete_scratch(layout.new)
     if job.only_checks:
-        note = differences.note(sessions.local()) + older_target.note_on_age(layout.bin_dir(request.target))
+        note = older_target.note_on_age(layout.bin_dir(request.target))
         passed = f"all checks passed; the previous version will replicate from the new one{note}"
         job.say(Phase.DONE, passed)
         return
@@ -103,6 +108,7 @@ def _roll_back(job: Job, request: Journal) -> None:
         require_replication()
         postmaster.stop(data, gently=True)
 
+    schemas.accept(layout, job.request.arguments_as(RollbackArguments).undo)
     # Before PostgreSQL 18, the replication stalls without its publication.
     publisher.require_complete(source)
     follower = Subscriber(layout, source, data, require_replication, stop)
@@ -114,3 +120,20 @@ def _roll_back(job: Job, request: Journal) -> None:
 
 
 ROLLBACK = job_type(_roll_back)
+
+
+def preview_rollback(request: Request) -> RollbackPreview:
+    """Answer what a rollback would not keep. Nothing changes. Raises InstanceError."""
+    layout, source = Job(request).layout, sessions.local()
+    if (note := rollback.read(layout)) is None:
+        raise InstanceError("the previous version does not replicate")
+    try:
+        found = schemas.Record(layout, major_of(layout.data)).compare(source, is_serving=False)
+    except psycopg.Error as error:
+        raise InstanceError(f"cannot read the schema: {sessions.described(error)}") from None
+    refused = ["the previous version is not running, so it has not tried the changes of roles and databases"]
+    with contextlib.suppress(OSError, psycopg.OperationalError):
+        old = preparation.private_conninfo(layout, postmaster.socket_directory(layout.beside(note.folder)))
+        refused = differences.copy_properties(old, source, is_trial=True)
+    refreshed = [f"database {name}: {'.'.join(v.parts)}" for name, one in found.items() for v in one.refreshed.values()]
+    return RollbackPreview(changes=schemas.changes(found), refused=refused, refreshed=refreshed)

@@ -7,21 +7,23 @@ from __future__ import annotations
 
 import contextlib
 import math
+import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 import psycopg
 
 from pgarchive.stall import StallLimit
-from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
+from pgherd_instance.jobs.logical_upgrade import publisher, schemas, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import Say, private_conninfo
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.system import wal_volume
+from pgherd_instance.system import threads, wal_volume
 from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.volume import major_of
 
 STALLED_AFTER = 300.0
 """Seconds in which the subscriber applies nothing, or does not gain on the clients."""
@@ -29,7 +31,22 @@ CLOSE = 2.0
 """Seconds by which a subscriber that has caught up may be behind."""
 ATTEMPTS = 3
 """Connections whose work on the same transaction counts as progress. Before 15, a failing change is retried forever."""
+REFRESHED_WITHIN = 3600.0
+"""Seconds for the refreshes of one round. It is fixed, because a refresh reports no progress."""
 PAUSE = 0.2
+
+
+@contextlib.contextmanager
+def _reporting(say: Say, first: str) -> Iterator[Say]:
+    """Repeat a message each second, so that the operator keeps waiting. Yield a function that replaces it."""
+    messages = [first]
+
+    def report(ended: threading.Event) -> None:
+        while not ended.wait(1.0):
+            say(messages[-1])
+
+    with threads.beside_block(report, "progress"):
+        yield messages.append
 
 
 @dataclass(frozen=True)
@@ -43,7 +60,17 @@ class Subscriber:
     stop: Callable[[], None]
 
     def catch_up(self, say: Say) -> None:
-        """Wait until little is left to apply, and to write at the shutdown. Raises InstanceError."""
+        """Wait until little is left to compare, apply, refresh and write in the pause. Raises InstanceError."""
+        # The handover checks all this again, but by then the clients are disconnected.
+        self.check()
+        publisher.require_complete(self.source)
+        switch = schemas.Switch(self.layout, major_of(self.layout.data), major_of(self.data))
+        with _reporting(say, "comparing the schemas"):
+            found = switch.compare(self.source, is_serving=True)
+        if any(one.refreshed for one in found.values()):
+            self._apply_backlog(say)
+            with _reporting(say, "refreshing materialized views") as begins:
+                switch.refresh_views(self._conninfo(), found, REFRESHED_WITHIN, lambda it: begins(f"refreshing {it}"))
         # The previous version may be starting.
         with contextlib.suppress(OSError, psycopg.OperationalError):
             subscriber.checkpoint(self._conninfo())
@@ -53,7 +80,6 @@ class Subscriber:
             shortest = min(shortest, seconds)
             if limit.is_reached():
                 raise InstanceError("clients write faster than the other version applies. To fix: write less")
-        # The handover checks this again, but by then the clients are disconnected.
         publisher.require_complete(self.source)
 
     def _apply_backlog(self, say: Say) -> float:

@@ -1,4 +1,4 @@
-"""Transfers the last changes, the sequences and the roles to the new server while no client can reach either server.
+"""Transfers the last changes, and what replication omits, to the new server while no client can reach either server.
 
 Runs in the pod's main program after the old server has stopped. The old data is not harmed: until the directories are
 swapped, it serves again after any failure.
@@ -14,7 +14,7 @@ import psycopg
 from pgherd_instance.generations import previous, unused_data
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.generations.switch import Steps
-from pgherd_instance.jobs.logical_upgrade import differences, publisher, rollback, subscriber
+from pgherd_instance.jobs.logical_upgrade import differences, publisher, rollback, schemas, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import WAL_FOR_COPIES, private_conninfo, subscriber_server
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.postgres import sessions
@@ -27,7 +27,10 @@ from pgherd_instance.system.errors import InstanceError
 logger = logging.getLogger(__name__)
 
 TIMEOUT = 30.0
-"""Seconds allowed for the last changes. It is fixed, because clients wait. :mod:`follower` has applied the backlog."""
+"""Seconds allowed for the last changes, and for the last refreshes.
+
+It is fixed, because clients wait. :mod:`follower` has applied the backlog.
+"""
 PUBLISHER_SETTINGS = {
     **NO_WORKERS,
     "port": PORT,
@@ -55,18 +58,32 @@ def complete(layout: InstanceLayout, entry: Journal) -> None:
                 new = private_conninfo(layout, socket_of_new)
                 subscriber.Monitor(new, source, "the pod's log").keep_running()
                 publisher.require_complete(source)
-                publisher.await_last_change(source, TIMEOUT)
-                subscriber.take_sequences(new, source)
-                for refusal in differences.copy_properties(new, source):
-                    if entry.kind is Kind.LOGICAL:
-                        raise InstanceError(refusal)
-                    logger.warning("%s", refusal)  # a rollback must stay possible
+                _carry(schemas.Switch(layout, entry.source, entry.target), new, source)
                 subscriber.end(new)
                 if entry.kind is Kind.LOGICAL:
                     position = publisher.publish(new, holds=False)
                     rollback.write(layout, rollback.Note(layout.previous(entry.identifiers[0]).name, position))
     except (InstanceError, psycopg.Error) as error:
         raise InstanceError(f"the last changes did not reach the new version: {sessions.described(error)}") from None
+
+
+def _carry(switch: schemas.Switch, new: str, source: str) -> None:
+    """Make the server at ``new`` equal to the one at ``source``, apart from the differences that the user accepted."""
+    found = switch.compare(source, is_serving=False)
+    publisher.await_last_change(source, TIMEOUT)
+    subscriber.take_sequences(new, source, only_shared=switch.is_rollback)
+    differences.copy_parameters(new, source)
+    differences.copy_origins(new, source)
+    refusals = differences.copy_properties(new, source)
+    if any(one.state.owners for one in found.values()):
+        # The new owners exist only now, and the previous ones can be dropped only afterwards.
+        switch.copy_owners(new, found)
+        refusals = differences.copy_properties(new, source)
+    for refusal in refusals:
+        if not switch.is_rollback:
+            raise InstanceError(refusal)
+        logger.warning("%s", refusal)  # a rollback must stay possible, and its question has listed this
+    switch.refresh_views(new, found, TIMEOUT, lambda view: logger.info("refreshing %s", view))
 
 
 def _before_upgrade(layout: InstanceLayout, entry: Journal) -> Path:

@@ -21,7 +21,7 @@ from pgarchive.progress import listening
 from pgdiagnosis import log_texts
 from pgherd_instance.jobs.copy import basebackup
 from pgherd_instance.jobs.copy.copied_data import Copy
-from pgherd_instance.jobs.logical_upgrade import publisher, subscriber
+from pgherd_instance.jobs.logical_upgrade import publisher, schemas, subscriber
 from pgherd_instance.jobs.logical_upgrade.publisher import COPY_SLOT, connected
 from pgherd_instance.jobs.logical_upgrade.subscriber import PORT
 from pgherd_instance.postgres import connection, postmaster, sessions
@@ -110,6 +110,7 @@ def _subscribed(layout: InstanceLayout, source: str, target: str, say: Say) -> I
         conninfo = private_conninfo(layout, socket)
         subscriber.subscribe(conninfo, source, position, int(target))
         _analyze(layout, target, socket)
+        schemas.Record(layout, target).take(conninfo)  # for the rollback
         yield subscriber.Monitor(conninfo, source, f"{Path.cwd()}/last_upgrade.log in the primary's pod")
 
 
@@ -117,6 +118,7 @@ def delete_preparation(layout: InstanceLayout, source: str) -> None:
     """Remove all traces of a preparation, from the volume and from the primary."""
     publisher.withdraw(source)
     delete_new_data(layout)
+    schemas.delete_records(layout)
     (layout.directory / PUBLISHED).unlink(missing_ok=True)
 
 
@@ -169,7 +171,8 @@ def _copy(layout: InstanceLayout, source: str, target: str) -> str:
     with connected(source, "postgres") as primary:
         primary.execute(MAKE_SLOT, (COPY_SLOT,))
     # The upgraded cluster is created next to the copy, as for a clone of an older version.
-    copy = Copy(replace(layout, data=layout.new), layout.new, target)
+    record = schemas.Record(layout, major_of(layout.data))
+    copy = Copy(replace(layout, data=layout.new), layout.new, target, examine=record.take)
     program = layout.program(major_of(layout.data), "pg_basebackup")
     command = [program, "--pgdata", str(copy.layout.data), "--dbname", reached]
     basebackup.run([*command, "--slot", COPY_SLOT, "--no-sync"], environment)

@@ -7,6 +7,8 @@ Logical replication does not transfer DDL, so an event trigger rejects DDL while
 only while the slots exist, so a failed upgrade never locks users out. After the switch, the old version replicates and
 must not restrict users. The trigger then records the first change of a table, and warns that it ends the lossless
 rollback. It stops publishing in the same transaction, so that a new table without a key accepts updates.
+
+The triggers only tell the user early. :mod:`schemas` decides whether a version may take over.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ COPY_SLOT = f"{SLOTS}copy"
 """Slot that retains WAL for the physical copy until it reaches the logical slots."""
 DATABASES = """
 SELECT datname, oid::bigint FROM pg_catalog.pg_database
-WHERE datallowconn AND datname <> 'template1' ORDER BY datname
+WHERE datallowconn AND (%s OR datname <> 'template1') ORDER BY datname
 """
 # The copy needs a record after its recovery target. A commit with content is flushed at once.
 FLUSHED_RECORD = "SELECT pg_catalog.pg_logical_emit_message(true, 'pgherd', 'the copy ends here')"
@@ -66,7 +68,8 @@ BEGIN
   ELSE
     SELECT coalesce(object_identity, command_tag) INTO changed FROM pg_event_trigger_ddl_commands()
     WHERE schema_name IS DISTINCT FROM 'pg_temp'
-      AND command_tag NOT IN ('REFRESH MATERIALIZED VIEW', 'REINDEX') LIMIT 1;
+      AND command_tag NOT IN ('REFRESH MATERIALIZED VIEW', 'REINDEX')
+      AND object_identity IS DISTINCT FROM {trial} LIMIT 1;
   END IF;
   IF changed IS NOT NULL THEN
     RAISE EXCEPTION 'DDL is not allowed while PostgreSQL is being upgraded: %', changed
@@ -109,14 +112,19 @@ END $$"""
 WATCH: tuple[LiteralString, ...] = (
     "CREATE EVENT TRIGGER {name} ON ddl_command_end EXECUTE FUNCTION {name}.watch()",
     "CREATE EVENT TRIGGER {drop} ON sql_drop EXECUTE FUNCTION {name}.watch()",
+    # Scripts set session_replication_role to skip foreign keys, which also skips ordinary event triggers.
+    "ALTER EVENT TRIGGER {name} ENABLE ALWAYS",
+    "ALTER EVENT TRIGGER {drop} ENABLE ALWAYS",
 )
 IS_COMPLETE = """
 SELECT pubupdate FROM pg_catalog.pg_publication WHERE pubname = %s AND pg_catalog.to_regclass(%s) IS NOT NULL
 """
+TRIAL = f"{NAME}_trial"
 NAMES = {
     **IDENTIFIERS,
     "text": sql.Literal(SLOTS),
     "publication": sql.Literal(NAME),
+    "trial": sql.Literal(TRIAL),
     "unidentified": sql.SQL(publishable.UNIDENTIFIED),
     "tables": sql.SQL(TABLES),
 }
@@ -130,16 +138,19 @@ class Position(NamedTuple):
 
 
 def connected(conninfo: str, database: str) -> Session:
-    """Connect as superuser with a short lock timeout. The session can clean up even in a read-only database."""
+    """Connect as superuser with a short lock timeout. The session can clean up even in a read-only database.
+
+    It fires no ordinary event trigger. One that writes rows would make a subscriber differ from its publisher.
+    """
     options = "-c search_path=pg_catalog -c lock_timeout=5s -c statement_timeout=0 -c client_min_messages=warning"
-    options += " -c default_transaction_read_only=off"
+    options += " -c default_transaction_read_only=off -c session_replication_role=replica"
     return sessions.connect(conninfo, database, options=options)
 
 
-def databases(conninfo: str) -> Mapping[str, int]:
-    """Return name → OID for each replicated database."""
+def databases(conninfo: str, *, with_template: bool = False) -> Mapping[str, int]:
+    """Return name → OID for each replicated database, and for ``template1`` if it is requested."""
     with connected(conninfo, "postgres") as server:
-        return {str(name): int(oid) for name, oid in server.execute(DATABASES).fetchall()}
+        return {str(name): int(oid) for name, oid in server.execute(DATABASES, (with_template,)).fetchall()}
 
 
 def slots(conninfo: str) -> Mapping[str, str]:
@@ -155,8 +166,7 @@ def _own_slots(server: Session) -> Slots:
 def try_publishing(server: Session, database: str) -> list[Obstacle]:
     """Return the tables that :func:`publish` would refuse. Nothing changes."""
     with server.transaction(force_rollback=True):
-        server.execute("SET LOCAL session_replication_role = replica")  # turns off event triggers
-        return _publish_all(server, database, f"{NAME}_trial")
+        return _publish_all(server, database, TRIAL)
 
 
 def _publish_all(server: Session, database: str, name: str) -> list[Obstacle]:

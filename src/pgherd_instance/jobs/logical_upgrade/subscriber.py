@@ -37,9 +37,11 @@ FROM pg_catalog.pg_subscription AS s JOIN pg_catalog.pg_stat_subscription AS w O
 WHERE w.received_lsn IS NOT NULL
 """
 SEQUENCES = """
-SELECT n.nspname, c.relname FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
-WHERE c.relkind = 'S' AND c.relpersistence <> 't' ORDER BY 1, 2
+SELECT c.oid, n.nspname, c.relname
+FROM pg_catalog.pg_class AS c JOIN pg_catalog.pg_namespace AS n ON n.oid = c.relnamespace
+WHERE c.relkind = 'S' AND c.relpersistence <> 't' ORDER BY 2, 3
 """
+SET_SEQUENCE = "SELECT pg_catalog.setval(%s::oid::regclass, %s, %s)"
 
 
 def settings(layout: InstanceLayout, databases: int, version: str) -> Mapping[str, str]:
@@ -152,10 +154,16 @@ def end(conninfo: str) -> None:
 def take_sequences(conninfo: str, source: str, *, only_shared: bool = False) -> None:
     """Copy the value of each sequence from the server at ``source``.
 
-    ``only_shared`` skips the databases and sequences that only one of the servers has.
+    ``only_shared`` skips the databases and sequences that only one of the servers has. A renamed sequence is found by
+    its OID, which ``pg_upgrade`` keeps.
     """
     databases = publisher.databases(conninfo).keys()
     for database in databases & publisher.databases(source).keys() if only_shared else databases:
         with connected(source, database) as ahead, connected(conninfo, database) as behind:
-            names = [sql.Identifier(*parts) for parts in ahead.execute(SEQUENCES).fetchall()]
+            current, own = ({oid: parts for oid, *parts in one.execute(SEQUENCES)} for one in (ahead, behind))
+            renamed = [oid for oid, parts in current.items() if own.get(oid, parts) != parts]
+            names = [sql.Identifier(*parts) for oid, parts in current.items() if oid not in renamed]
             sequences.copy(ahead, behind, names, skip_missing=only_shared)
+            for oid in renamed:
+                read = sql.SQL("SELECT last_value, is_called FROM {}").format(sql.Identifier(*current[oid]))
+                behind.execute(SET_SEQUENCE, (oid, *ahead.execute(read).fetchall()[0]))

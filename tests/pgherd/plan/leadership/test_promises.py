@@ -8,7 +8,9 @@ import pytest
 
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.source import Silent
+from pgherd.plan.operations.steps import ForOperation, TakeOver
 from pgherd.plan.planner import plan_cluster
+from pgjobs.cutover import RollbackArguments
 from tests.pgherd.plan.leadership.pairs import answering
 from tests.pgherd.plan.upgrades import ONE, SPEC, WAS, ZERO, says
 from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, STANDBY_LEADER, lines, make_cluster, plan
@@ -48,6 +50,18 @@ def test_a_lossless_rollback_keeps_every_row_or_changes_nothing(state, keeper, o
 @pytest.mark.parametrize("arguments", [{}, {"lossless": "false"}])
 def test_another_rollback_may_lose_writes(arguments):
     assert "return to the data of PostgreSQL 17" in rollback([keeps(LEADER, "a table has changed")], **arguments)[-1]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "undo"),
+    [({}, "any"), ({"lossless": "true"}, ""), ({"lossless": "true", "undo": "changes-1"}, "changes-1")],
+)
+def test_a_lossless_rollback_undoes_only_the_named_changes_of_the_schema(arguments, undo):
+    members = [keeps(LEADER, "follows"), REPLICA.but(version="18")]
+    made = plan(members, extra=[operation("Revert", **arguments)], spec=SPEC, was=WAS)
+    steps = (one.step for section in made.sections for one in section.steps if isinstance(one, ForOperation))
+    (request,) = (step.request for step in steps if isinstance(step, TakeOver))
+    assert request.arguments_as(RollbackArguments).undo == undo
 
 
 def test_a_rollback_fails_if_the_replication_ends_just_before_its_job():

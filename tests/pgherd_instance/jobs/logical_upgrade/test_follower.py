@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 from pgherd_instance.config.environment import Role
-from pgherd_instance.jobs.logical_upgrade import follower, publisher, subscriber
+from pgherd_instance.jobs.logical_upgrade import follower, publisher, schemas, subscriber
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.errors import InstanceError
@@ -39,6 +39,7 @@ def pair(monkeypatch: pytest.MonkeyPatch) -> Iterator[Pair]:
                 server.execute("ALTER TABLE slow ADD CHECK (pg_sleep(abs(seconds)) IS NOT NULL)")
             subscriber.subscribe(conninfo, primary.conninfo, publisher.publish(primary.conninfo, holds=True), MAJOR)
             layout = InstanceLayout(primary.data, primary.folder, Role("postgres", ""))
+            schemas.Record(layout, str(MAJOR)).take(primary.conninfo)
             yield client, follower.Subscriber(layout, primary.conninfo, other.data, lambda: None, other.stop)
         finally:
             other.stop()

@@ -47,6 +47,12 @@ from tests.support.servers.postgresql_server import binaries
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
 
 STARTED = "SELECT pg_postmaster_start_time()"
+AFTER_THE_UPGRADE = (
+    "CREATE SEQUENCE later",
+    "ALTER SEQUENCE counter RENAME TO renamed",
+    "SELECT nextval('renamed')",
+    "REFRESH MATERIALIZED VIEW total",
+)
 
 
 class Writer:
@@ -112,7 +118,7 @@ def rows_of(pod: Pod) -> set[int]:
 
 def follow_and_take_over(pods: Pods, made: list[Pod]) -> None:
     prepare_both(pods, made)
-    made[0].sql("COMMENT ON ROLE admin IS 'changed after the copy'")
+    made[0].sql("COMMENT ON ROLE admin IS 'changed after the copy'", "REFRESH MATERIALIZED VIEW total")
     disconnect_subscriptions(made[0])
     take_over(pods, made)
 
@@ -195,6 +201,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
     first.sql(
         "CREATE TABLE written (id serial PRIMARY KEY)",
         "CREATE TABLE bare AS SELECT 1 AS one",
+        "CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM written",
         "CREATE SEQUENCE counter START 7",
         "CREATE DATABASE other",
     )
@@ -210,7 +217,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
         wait("writes go on", lambda: len(writer.committed) > previous, first)
     rows = rows_of(first)
     assert rows >= set(writer.committed)
-    assert first.sql("SELECT nextval('counter')") == "7"
+    assert first.sql("SELECT nextval('counter'), count > 0 FROM total") == "7|t"
     assert "changed after the copy" in first.sql("SELECT shobj_description('admin'::regrole, 'pg_authid')")
     is_sound(first, TARGET)
     assert first.sql("SELECT count(*) FROM pg_stats WHERE tablename = 'written'") == "1"
@@ -220,6 +227,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
 
     wait("the previous version follows", lambda: report(pods, first, "former-data").get("state") == "follows", *made)
     assert report(pods, first, "former-data")["superseded"] == "true"
+    first.sql(*AFTER_THE_UPGRADE)
     with Writer(first) as writer:
         wait("rows are written", lambda: writer.committed, first)
         interrupt_the_previous_version(first)
@@ -228,7 +236,7 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
         previous = len(writer.committed)
         wait("writes go on", lambda: len(writer.committed) > previous, first)
     assert rows | set(writer.committed) <= rows_of(first)
-    assert first.sql("SELECT nextval('counter')") == "8"
+    assert first.sql(f"SELECT nextval('counter'), count >= {len(rows)} FROM total") == "9|t"
     is_sound(first, SOURCE)
     wait("the replica follows", lambda: follows(second, SOURCE), *made)
     wait("nothing of it is left", lambda: first.sql("SELECT count(*) FROM pg_publication") == "0", first)
@@ -237,10 +245,14 @@ def test_a_new_version_follows_and_takes_over(pods: Pods, again: bool) -> None:
     for pod in made:
         upgrade(pod, 2, "--confirm")
     assert not kept.exists()
-    if not again:
+    if again:
+        upgrade_again(pods, made)
+    else:
         archives(first)
-        return
 
+
+def upgrade_again(pods: Pods, made: list[Pod]) -> None:
+    first, second = made
     follow_and_take_over(pods, made)
     wait("the new version serves again", lambda: serves(first, TARGET), *made)
     first.sql("INSERT INTO written DEFAULT VALUES")
@@ -259,8 +271,8 @@ def check_a_change_that_cannot_be_applied(pods: Pods, pod: Pod) -> None:
     assert workers
     for process in (follower, *workers):
         os.kill(process, signal.SIGSTOP)
-    # No event trigger fires in this mode, so only the failing change shows that the table differs.
-    pod.sql("SET session_replication_role = replica", "ALTER TABLE written ADD more int DEFAULT 1")
+    # No event trigger fires, and this rollback may undo any change of the schema. So only the failing row stops it.
+    pod.sql("SET event_triggers = off", "ALTER TABLE written ADD more int DEFAULT 1")
     pod.sql("INSERT INTO written DEFAULT VALUES")
     back = pod.begin(f"PGVERSION={TARGET}", "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", "--back")
     wait("the rollback waits", lambda: "applying the last changes" in report(pods, pod)["message"], pod)
@@ -335,6 +347,9 @@ def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
         with pytest.raises(subprocess.CalledProcessError) as refusal:
             pod.sql("CREATE TABLE more (id int)")
         assert "DDL is not allowed while PostgreSQL is being upgraded: public.more" in refusal.value.stderr
+        with pytest.raises(subprocess.CalledProcessError) as refusal:
+            pod.sql("SET session_replication_role = replica; ALTER TABLE counted ENABLE ROW LEVEL SECURITY")
+        assert "DDL is not allowed while PostgreSQL is being upgraded: public.counted" in refusal.value.stderr
         pod.sql("CREATE TEMP TABLE mine AS SELECT 1; DROP TABLE mine")
         for pid in processes.children(preparation.pid):
             os.kill(pid, signal.SIGKILL)
@@ -352,6 +367,10 @@ def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
     ("made", "complaint"),
     [
         ("CREATE DATABASE later", "database later was created during the upgrade"),
+        (
+            "ALTER EVENT TRIGGER pgherd_upgrade DISABLE; ALTER TABLE before ENABLE ROW LEVEL SECURITY",
+            "database postgres: table public.before was changed",
+        ),
         ("SELECT lo_from_bytea(0, 'content')", "large objects were created in database postgres"),
         (
             "BEGIN; INSERT INTO before VALUES (0, 'promised'); PREPARE TRANSACTION 'one'",
