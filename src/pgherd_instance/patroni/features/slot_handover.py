@@ -21,6 +21,7 @@ from typing import Any
 
 from patroni import global_config
 from patroni.api import check_access
+from patroni.postgresql.misc import PostgresqlState
 
 from pgarchive.waiting import within
 from pgherd_instance.system.errors import InstanceError
@@ -33,6 +34,7 @@ FOLLOWED_FOR = 180.0
 """Seconds for which the copies follow the primary's slots after the last request."""
 INTERVAL = 0.2
 BUSY_FOR, STARTS_WITHIN, REPORTED_WITHIN = 30.0, 120.0, 30.0
+_RESTARTING = (PostgresqlState.RESTARTING, PostgresqlState.STOPPING, PostgresqlState.STOPPED, PostgresqlState.STARTING)
 
 
 class Handover:
@@ -62,6 +64,8 @@ class Handover:
                 return HTTPStatus.SERVICE_UNAVAILABLE, "it does not follow a primary"
             self._until = now + FOLLOWED_FOR
             if not self.is_running:
+                if ha.state_handler.state in _RESTARTING:
+                    return HTTPStatus.ACCEPTED, "restarting"
                 self._requested, self._of_primary = now, None
                 self._thread = threading.Thread(target=self._run, args=(ha,), name="slot copies", daemon=True)
                 self._thread.start()
@@ -94,8 +98,10 @@ class Handover:
         except (InstanceError, psycopg.Error, OSError) as error:
             problem = sessions.described(error)
             logger.info("no longer following the primary's logical slots: %s", problem)
+            # Patroni may restart the server for a slot of its own. The next request then begins again.
+            is_interrupted = isinstance(error, psycopg.OperationalError) and server.state in _RESTARTING
             with self._lock:
-                self._failure = (time.monotonic(), problem) if self._requested else None
+                self._failure = (time.monotonic(), problem) if self._requested and not is_interrupted else None
 
     def _restart(self, ha: Any, change: Callable[[], None]) -> None:
         server, executor = ha.state_handler, ha._async_executor
