@@ -216,6 +216,8 @@ def _of_extensions(link: Link) -> Iterator[ObstacleOrNote]:
         if name in limits.UNSUPPORTED_EXTENSIONS:
             continue
         drop = in_database(source.name, sql.SQL("DROP EXTENSION {}").format(sql.Identifier(name)).as_string())
+        if source.server.is_local:  # the operator would create a declared extension again
+            drop = f"remove {name} from the manifest if it is declared there, and then {drop}"
         if causes := [cause for cause in staying if (left_out.EXTENSION, oid) in cause.objects]:
             needing = {
                 oid for cause in causes if cause.reason is left_out.Reason.UNAVAILABLE for oid in cause.needed_by
