@@ -83,10 +83,10 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
                 output.say(consequence)
             return
         confirm(f"{request.action} of {subject} on {session.server}{target}? {consequence}", yes=request.yes)
+        if request.yes and consequence:
+            output.note(consequence)  # no question was shown
         operation = await requests.request(session, name, manifest)
         output.note(f"PostgresOperation {operation.metadata.name} created")
-        if request.action == "Rotate" and request.yes:
-            output.note(consequence)  # no question was shown, and the effect comes hours later
         if request.wait:
             await follow(session, operation)
 
