@@ -230,8 +230,14 @@ def test_rebuild_and_switchover_to_that_member(scene: Scene) -> None:
     cluster.wait_healthy()
     scene.fixture.consume(scene.primary)
     before = scene.change()
-    wait_for_replay(scene.primary, of_cluster(cluster, member=member))
-    copies.REBUILD.judge(as_on_a_replica(before), as_on_a_replica(take(of_cluster(cluster, member=member))), said)
+    replica = of_cluster(cluster, member=member)
+    # Patroni restarts a new replica once, to give it the declared slots.
+    after = polling.eventually(
+        lambda: wait_for_replay(scene.primary, replica) or take(replica),
+        "the member is read",
+        ignored=(AssertionError, psycopg.OperationalError),
+    )
+    copies.REBUILD.judge(as_on_a_replica(before), as_on_a_replica(after), said)
 
     said = question(scene.place, "switchover", cluster.name)
     command(scene.place, "switchover", cluster.name)

@@ -71,7 +71,8 @@ async def _states(outside: Outside, kind: Resource[Any], label: str) -> list[Any
     session = outside.session
     try:
         views = await session.kube.list(kind, Selection("", label))
-    except Forbidden:
+    except Forbidden as refusal:
+        outside.lacks("standby clusters in other namespaces", refusal)
         views = await session.kube.list(kind, Selection(session.namespace, label))
     return [one for one in views if outside.may_be_watched(one.metadata.namespace)]
 
