@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import signal
+import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -74,7 +75,9 @@ def test_an_asynchronous_cluster_sets_the_commits_aside(
 
     kubectl = Kubectl(kubectl_path, shared.kubeconfig, tmp_path, shared.api.namespace)
     read = ("exec", member, "-c", "postgres", "--", "/scripts/read_diverged.sh", name)
-    rows = kubectl(*read, "psql", "-d", "shop", "-c", "COPY orders TO STDOUT")
+    # The private server logs to the standard error if it stops before the session's process has ended.
+    copy = kubectl.command(*read, "psql", "-d", "shop", "-c", "COPY orders TO STDOUT")
+    rows = subprocess.check_output(copy, env=kubectl.environment, text=True)
     assert rows.split() == [str(number) for number in range(20)]
     load = ("-c", "CREATE TABLE diverged_orders (LIKE orders)", "-c", "COPY diverged_orders FROM STDIN")
     kubectl("exec", "-i", cluster.primary(), "-c", "postgres", "--", "psql", "-d", "shop", *load, stdin=rows)
