@@ -43,6 +43,7 @@ def drop(conninfo: str, extension_directory: Path) -> bool:
     dropped = False
     for server in sessions.in_each_database(conninfo) if missing else ():
         server.execute(post_init.SETTINGS)
+        server.execute("SET session_replication_role = replica")  # silences the user's event triggers
         for (name,) in server.execute(INSTALLED, (missing,)).fetchall():
             dropped |= _drop(server, name)
     return dropped

@@ -48,6 +48,8 @@ _SETTINGS = {
     "client_min_messages": "warning",
 }
 SETTINGS = "; ".join(f"SET {name} = '{value}'" for name, value in _SETTINGS.items())
+_AS_REPLICA = {"session_replication_role": "replica"}
+"""Silences the event triggers that are enabled in the default way."""
 _WITHOUT_LOADER = {"timescaledb.disable_load": "on"}
 """Keeps TimescaleDB from loading its library at the first statement of a session."""
 _READ_ONLY = """
@@ -179,7 +181,7 @@ def _without_event_triggers(server: Session) -> dict[str, dict[str, str]]:
 
     An import or export makes a database read-only, and a trigger that writes to a table would fail there.
     """
-    settings = {"session_replication_role": "replica"}
+    settings = dict(_AS_REPLICA)
     if server.info.server_version // 10000 >= event_triggers.LOGIN_TRIGGERS_SINCE:
         settings["event_triggers"] = "off"
     return {name: settings for (name,) in server.execute(_READ_ONLY).fetchall()}
@@ -197,8 +199,9 @@ def _connect(conninfo: str, more: Mapping[str, str]) -> Session:
 def _with_connection(
     create: Callable[[Session], Iterator[str]], conninfo: str, quiet: Mapping[str, str]
 ) -> Iterator[str]:
-    kind = event_triggers.QuietSession if quiet else Session
-    with kind.connect(conninfo, client_encoding="UTF8", autocommit=True, options=_options(quiet)) as server:
+    """Create the helpers. A user's event trigger would audit or refuse them at each promotion, as a superuser."""
+    kind, options = event_triggers.QuietSession if quiet else Session, _options({**_AS_REPLICA, **quiet})
+    with kind.connect(conninfo, client_encoding="UTF8", autocommit=True, options=options) as server:
         yield from create(server)
 
 

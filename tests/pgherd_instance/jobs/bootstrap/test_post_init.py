@@ -151,6 +151,16 @@ def test_files_that_restored_data_needs_are_named(server: Server) -> None:
     rows(server, "DROP DATABASE restored")
 
 
+def test_the_helpers_fire_no_ordinary_event_trigger(server: Server) -> None:
+    rows(server, "CREATE DATABASE audited")
+    rows(server, "CREATE FUNCTION f() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN RAISE 'no'; END$$", "audited")
+    rows(server, "CREATE EVENT TRIGGER t ON ddl_command_end EXECUTE FUNCTION f()", "audited")
+    try:
+        assert post_init.create_objects(PEOPLE, conninfo(server)).problems == {}
+    finally:
+        rows(server, "DROP DATABASE audited")
+
+
 def test_event_triggers_do_not_fire_in_a_read_only_database(server: Server) -> None:
     """An import makes a database read-only, and a trigger that writes would fail there."""
     rows(server, "CREATE DATABASE moving")
