@@ -106,7 +106,11 @@ class Cluster:
         self._log = AuditLog(self._audit)
         server = Server(self.api, self.accounts, self.faults, self.node, self._scripted, self._log)
         self._web = web.AppRunner(
-            server.application(), access_log=None, shutdown_timeout=0.05, handler_cancellation=True
+            server.application(),
+            access_log=None,
+            shutdown_timeout=0.05,
+            handler_cancellation=True,
+            max_line_size=1 << 20,  # as in Go's server; the URL of an exec has the whole command
         )
         await self._web.setup()
         site = web.TCPSite(self._web, self.address, self.port, reuse_address=True)
