@@ -81,6 +81,8 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
             is_possible = await _preview(invocation, name, manifest)
             if request.action == "Failover" and is_possible:
                 output.say(consequence)
+            elif consequence and is_possible:
+                output.note(consequence)
             return
         confirm(f"{request.action} of {subject} on {session.server}{target}? {consequence}", yes=request.yes)
         if request.yes and consequence:

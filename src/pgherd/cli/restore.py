@@ -23,6 +23,7 @@ from pgherd.client.recovery.newest_wal import resolve_time
 from pgherd.client.recovery.restore import (
     archive_to_restore,
     restore_manifest,
+    upgrade_notes,
     with_archived_version,
     with_backup,
     without_blamed,
@@ -114,6 +115,8 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
         manifest = await inherit(session, with_backup(manifest, options.backup, content), source)
         manifest = await for_its_image(session, manifest, name)
         announce_copy(manifest)
+        for note in upgrade_notes(manifest, content):
+            output.note(note, style="yellow")
         if options.dry_run:
             output.data(manifest, Format.YAML)
             return

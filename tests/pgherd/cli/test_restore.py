@@ -17,6 +17,7 @@ from pgherd.client.recovery.newest_wal import reaches
 from pgherd.client.recovery.restore import (
     require,
     restore_manifest,
+    upgrade_notes,
     with_archived_version,
     with_other_versions,
     without_blamed,
@@ -71,6 +72,14 @@ def test_a_clone_uses_the_version_of_the_data_if_that_is_newer_than_the_manifest
 
     assert version(180006, 190001) == "19"
     assert version(170011) == version() == "18"
+
+
+def test_a_restore_says_if_it_upgrades_the_copy() -> None:
+    def notes(*backups: int) -> tuple[str, ...]:
+        return upgrade_notes(SOURCE, ArchiveContent([{"serverVersion": each} for each in backups], None))
+
+    assert "is of PostgreSQL 17, and will be upgraded to 18" in notes(170011)[0]
+    assert notes(180006) == notes() == ()
 
 
 @pytest.mark.parametrize(

@@ -142,6 +142,15 @@ def with_archived_version(source: Object, content: ArchiveContent) -> Object:
     return {**source, "spec": {**source["spec"], "postgresql": {**server, "version": str(content.major)}}}
 
 
+def upgrade_notes(copy: Object, content: ArchiveContent) -> tuple[str, ...]:
+    """Say if the copy will not run the version of its backups."""
+    version = int(copy["spec"]["postgresql"]["version"])
+    if not 0 < content.major < version:
+        return ()
+    cause = f"The data of that time is of PostgreSQL {content.major}, and will be upgraded to {version}."
+    return (f"{cause} To keep its version, set spec.postgresql.version in the copy's manifest.",)
+
+
 def with_newest(windows: Sequence[Window], now: datetime) -> Sequence[Window]:
     """Extend the last window to now.
 

@@ -95,8 +95,10 @@ async def create(request: PageRequest) -> Page:
     return await creation(request, key, manifest, draft)
 
 
-async def creation(request: PageRequest, key: Key, manifest: Mapping[str, Any], draft: Draft) -> Page:
-    """The plan of a cluster that does not exist yet."""
+async def creation(
+    request: PageRequest, key: Key, manifest: Mapping[str, Any], draft: Draft, notes: tuple[str, ...] = ()
+) -> Page:
+    """The plan of a cluster that does not exist yet. ``notes`` say more about its first data."""
     if await request.kube.find(POSTGRESQLS.at(*key)) is not None:
         taken = f"{key} exists already. Choose another name, or edit that one."
         return await editor(request, None, draft, 409, notice=taken)
@@ -104,6 +106,7 @@ async def creation(request: PageRequest, key: Key, manifest: Mapping[str, Any], 
         ahead = await preview_cluster(request.session_in(key.namespace), key.name, "", Scenario(manifest=manifest))
     except PgherdError as error:
         return await editor(request, None, draft, 422, notice=str(error))
+    ahead = replace(ahead, forecast=replace(ahead.forecast, first_data=(*notes, *ahead.forecast.first_data)))
     content = {"draft": draft, "changes": changes(None, manifest), "planned_for": "", "moved": False, "action": NEW}
     content |= {"collisions": (), "undone": ""}
     return Page("plan.html", {**forecast_view(key, ahead), **content, "offers": await request.offers(key.namespace)})

@@ -37,7 +37,7 @@ class Operation:
 OPERATIONS = {
     action.lower(): Operation(
         kind.button,
-        kind.description,
+        f"{kind.description} {kind.consequence}".strip(),
         next(iter(kind.arguments), ""),
         bool(kind.required),
         action,

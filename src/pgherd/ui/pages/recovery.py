@@ -17,6 +17,7 @@ from pgherd.client.recovery.restore import (
     archive_to_restore,
     require,
     restore_manifest,
+    upgrade_notes,
     with_archived_version,
     with_newest,
     with_other_versions,
@@ -166,7 +167,8 @@ async def restore(request: PageRequest) -> Page:
     manifest = await inherit(request.session, manifest, resource)
     manifest = await for_its_image(request.session, manifest, request.key.name)
     draft = Draft(dump(manifest), manifest)
-    return await creation(request, Key(request.key.namespace, manifest["metadata"]["name"]), manifest, draft)
+    key = Key(request.key.namespace, manifest["metadata"]["name"])
+    return await creation(request, key, manifest, draft, upgrade_notes(manifest, content))
 
 
 async def all_recoveries(request: PageRequest) -> Page:
