@@ -1,0 +1,53 @@
+"""The manual describes today's product. Only the changelog and the notes on stored data name versions before 0.4.0."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from tests.docs.pages import pages
+
+EARLY_VERSION = re.compile(r"(?<![\d.])0\.[1-3]\.0(?!\.?\d)")
+EXCEPTIONS = {
+    # Data that such a version has stored, and that today's code still meets.
+    ("docs/access.md", "Removing the `search_path` of a prepared role"),
+    ("docs/reference/access-details.md", "keep acting in their own name"),
+    ("docs/reference/backup-details.md", "wrote no such record"),
+    ("docs/reference/minor-update-details.md", "name only the version that took each backup"),
+    ("docs/zalando/adoption.md", "keep only the earlier defaults"),
+    ("docs/zalando/migrate.md", "Spilo's setup stops at one of its functions"),
+    # Generated from the description of this key in src/pgjobs/keys.py.
+    ("docs/reference/labels-and-annotations.md", "`pgherd.io/data-gone`"),
+}
+"""The page, and words of the line that may name a version."""
+
+
+def mentions() -> list[tuple[str, str]]:
+    """Return the page and the text of each line that names an early version."""
+    lines = ((page, line) for page, text in pages("CHANGELOG.md").items() for line in text.splitlines())
+    return [(page, line) for page, line in lines if EARLY_VERSION.search(line)]
+
+
+def exceptions_for(page: str, line: str) -> set[tuple[str, str]]:
+    return {(name, words) for name, words in EXCEPTIONS if name == page and words in line}
+
+
+def test_no_page_names_an_early_version() -> None:
+    unexpected = [(page, line) for page, line in mentions() if not exceptions_for(page, line)]
+    assert unexpected == [], "Describe today's behavior, and move risks and upgrade steps to CHANGELOG.md."
+
+
+def test_each_exception_is_needed() -> None:
+    used = {exception for page, line in mentions() for exception in exceptions_for(page, line)}
+    assert EXCEPTIONS - used == set(), "Remove these from EXCEPTIONS."
+
+
+@pytest.mark.parametrize("text", ["up to 0.3.0.", "git tag v0.2.0", "pgherd/postgres:0.1.0-r2"])
+def test_an_early_version_is_noticed(text: str) -> None:
+    assert EARLY_VERSION.search(text)
+
+
+@pytest.mark.parametrize("text", ["0.4.0", "10.1.0.0/16", "0.2.0.0/16", "2.0.3.0", "0.3 s"])
+def test_other_numbers_are_ignored(text: str) -> None:
+    assert not EARLY_VERSION.search(text)
