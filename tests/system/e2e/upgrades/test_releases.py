@@ -190,7 +190,7 @@ def test_a_logical_upgrade_that_the_earlier_operator_began(
 
 
 def test_the_commits_that_a_released_upgrade_lost_are_reported_and_kept(machine: LocalkubePlatform) -> None:
-    """Checks the sign and the rollback that ``docs/updating.md`` describes."""
+    """Checks the sign and the rollback that ``CHANGELOG.md`` describes."""
 
     def identifier() -> str:
         stored = machine.api.get(f"{machine.core}/configmaps/{cluster.name}-config")
