@@ -23,6 +23,11 @@ SECOND_WRITER = "pgherd second writer: "
 """Start of the ``application_name`` by which a cluster tells its previous source that both accept writes."""
 EXPECTED = "Pgherd-Expects"
 """Header of ``PATCH /config`` with the :func:`version` that the configuration must still have."""
+_VERSIONED = (
+    *("cluster", "turn", "holder", "end", "asks", "watches", "partner", "witnesses", "silent_since", "consent"),
+    *("rival", "promoted_at", "forced_at"),
+)
+"""The fields in the :func:`version`. Add none: a pod with an earlier image would refuse every change of the role."""
 
 
 class End(NamedTuple):
@@ -124,6 +129,8 @@ class Record(NamedTuple):
     """The time of that promotion."""
     forced_at: int = 0
     """The time of the last forced demotion. It also gives up the commits that the source had lost by then."""
+    slot: str = ""
+    """From a demotion until the next promotion: the owner's slot that its source used before the switch."""
 
     @property
     def claims(self) -> bool:
@@ -162,7 +169,9 @@ def as_patch(record: Record) -> dict[str, Any]:
 
 def version(configuration: Mapping[str, Any]) -> str:
     """Return a digest of the cluster's role, source and record. Every decision about them depends on all three."""
-    content = json.dumps([configuration.get("standby_cluster") or None, record_in(configuration)], sort_keys=True)
+    record = record_in(configuration)
+    fields = record and [getattr(record, name) for name in _VERSIONED]
+    content = json.dumps([configuration.get("standby_cluster") or None, fields], sort_keys=True)
     return hashlib.sha256(content.encode()).hexdigest()[:16]
 
 

@@ -4,7 +4,19 @@ from __future__ import annotations
 
 import pytest
 
-from pgjobs.writer import ZERO, End, Position, Record, are_partners, as_patch, lost_at, parse, position_of, record_in
+from pgjobs.writer import (
+    ZERO,
+    End,
+    Position,
+    Record,
+    are_partners,
+    as_patch,
+    lost_at,
+    parse,
+    position_of,
+    record_in,
+    version,
+)
 
 THIRD = Position(7, 3, 900, ((1, 100), (2, 500)))
 
@@ -63,3 +75,9 @@ def test_a_copied_record_makes_no_partner() -> None:
 )
 def test_only_the_fork_at_which_a_member_parts_from_its_source_counts(own: Position, when: int) -> None:
     assert lost_at(own, THIRD, {1: 55}) == when
+
+
+def test_the_version_is_the_one_that_earlier_images_compute() -> None:
+    """The digest is from the code of 0.4.0."""
+    record = Record("b", 2, "a", End(7, 1, 0, 9), partner="a", slot="twin")
+    assert version({"standby_cluster": {"host": "a"}, **as_patch(record)}) == "f72095bab511aeac"
