@@ -10,9 +10,6 @@ image:
   pullPolicy: IfNotPresent
 # -- For the operator and the console. Other pods get theirs from their service account (docs/install.md).
 imagePullSecrets: []
-# -- A release that was installed before images were published keeps its default images, so that an upgrade restarts
-# nothing. Set false once to switch to the published ones with a rolling update.
-keepUnpublishedImages: true
 
 # -- One replica holds the Lease. The other keeps its caches current and takes over within seconds.
 replicaCount: 2

@@ -65,7 +65,7 @@ OWN: Mapping[str, Any] = {
         pullPolicy={"enum": ["Always", "IfNotPresent", "Never"]},
     ),
     "imagePullSecrets": OBJECTS,
-    "keepUnpublishedImages": YES,
+    "keepUnpublishedImages": YES,  # has no effect, but the stored values of releases have it
     "replicaCount": {"type": "integer", "minimum": 0},
     "nameOverride": _or_null(NAME),
     "fullnameOverride": _or_null(NAME),

@@ -236,7 +236,7 @@ def update(cluster: Cluster, clients: Clients, checkout: Path) -> None:
     earlier_settings = settings(cluster)
     before, rows_before = point_in_time(cluster)
 
-    run_block("keepUnpublishedImages")
+    run_block("pooler=$(")
     rows_during = rows(cluster)
     wait_for_images(cluster, image("postgres"), previous_image("pooler"))
     after, rows_after = point_in_time(cluster)

@@ -101,13 +101,13 @@ helm.sh/resource-policy: keep
 {{/* The effective configuration: the chart's defaults, overridden by the values, without nulls. */}}
 {{- define "pgherd.configuration" -}}
 {{- $config := deepCopy .Values.configuration -}}
-{{- range (include "pgherd.defaultImages" . | fromYaml).images -}}
-{{- if .section -}}
-{{- $_ := set $config .section (set (default dict (get $config .section)) .option .image) -}}
-{{- else -}}
-{{- $_ := set $config .option .image -}}
-{{- end -}}
-{{- end -}}
+{{- $postgres := printf "%s/pgherd/postgres:%s" .Values.image.registry .Chart.AppVersion -}}
+{{- $pooler := printf "%s/pgherd/pooler:%s" .Values.image.registry .Chart.AppVersion -}}
+{{- $config = merge $config (dict
+  "docker_image" $postgres
+  "connection_pooler" (dict "connection_pooler_image" $pooler)
+  "logical_backup" (dict "logical_backup_docker_image" $postgres)
+) -}}
 {{- if not (include "pgherd.clusterWide" .) -}}
 {{- $_ := set $config "enable_crd_registration" false -}}
 {{- end -}}

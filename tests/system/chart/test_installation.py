@@ -139,7 +139,7 @@ def test_install_upgrade_roll_back_uninstall(at: Audited, helm: Helm, tmp_path: 
 
 @pytest.mark.long
 @pytest.mark.parametrize("target", ["OperatorConfigurationCRD", "ConfigMap"])
-def test_an_upgrade_keeps_the_images_from_before_they_were_published(at: Audited, helm: Helm, target: str) -> None:
+def test_an_upgrade_sets_the_images_that_the_values_omit(at: Audited, helm: Helm, target: str) -> None:
     former = {
         "docker_image": "docker.io/pgherd/postgres:0.1.0",
         "connection_pooler.connection_pooler_image": "ghcr.io/zalando/postgres-operator/pgbouncer:v2.0.1",
@@ -155,10 +155,9 @@ def test_an_upgrade_keeps_the_images_from_before_they_were_published(at: Audited
         return [functools.reduce(dict.__getitem__, path.split("."), stored.body["configuration"]) for path in former]
 
     install(helm, {"configTarget": target} | {f"configuration.{path}": image for path, image in former.items()})
-    assert images({}) == list(former.values())
-    published = images({"keepUnpublishedImages": False})
+    published = images({})
     assert all(image.startswith("ghcr.io/pgherd/") for image in published)
-    assert images({}) == published
+    assert images({"keepUnpublishedImages": True}) == published, "stored values have this key"
 
 
 @pytest.mark.long
