@@ -1,7 +1,9 @@
-"""HTTP/1.1 with only asyncio, for short-lived commands.
+"""HTTP/1.1 with asyncio and h11, for short-lived commands.
 
 Importing aiohttp takes longer than the rest of ``pgherd get`` (benchmarks/README.md). There are no proxies, redirects
 or compression here. Callers set the timeouts. Only the URL decides whether a connection uses TLS.
+
+``http.client`` would need threads, which a timeout cannot cancel, and which must not share the TLS of a WebSocket.
 """
 
 from __future__ import annotations
@@ -14,11 +16,14 @@ from dataclasses import dataclass
 from ipaddress import ip_address
 from urllib.parse import urlsplit
 
+import h11
+
 CONNECT_WITHIN = 10.0
 """Seconds, TLS included."""
 SWITCHING_PROTOCOLS = 101
 REDIRECTS = (301, 302, 303, 307, 308)
-_WITHOUT_BODY = (SWITCHING_PROTOCOLS, 204, 304)
+BLOCK = 1 << 16
+"""Bytes in one read."""
 _PORTS = {"http": 80, "https": 443}
 
 
@@ -55,7 +60,10 @@ class Origin:
 
 @dataclass(frozen=True)
 class Answer:
-    """``status`` is the HTTP status, whatever it is. The names of ``headers`` are spelled like ``Retry-After``."""
+    """``status`` is the HTTP status, whatever it is. The names of ``headers`` are spelled like ``Retry-After``.
+
+    After a switch of protocols, ``body`` has the first bytes of the new protocol.
+    """
 
     status: int
     headers: Mapping[str, str]
@@ -120,46 +128,28 @@ class HttpConnection:
         """Raises OSError if there is no valid response. After any exception, the connection must be closed."""
         parts = urlsplit(url)
         target = f"{parts.path or '/'}?{parts.query}" if parts.query else parts.path or "/"
-        lines = [f"{method} {target} HTTP/1.1", f"Host: {parts.netloc}"]
-        lines += [f"{name}: {value}" for name, value in headers]
-        lines += [f"Content-Length: {len(body)}"] if body else []
-        self.writer.write("\r\n".join([*lines, "", ""]).encode() + body)
+        fields = [("Host", parts.netloc), *headers, *([("Content-Length", str(len(body)))] if body else [])]
+        http = h11.Connection(h11.CLIENT, max_incomplete_event_size=BLOCK)
         try:
-            return await self._read_answer()
-        except (EOFError, ValueError, asyncio.LimitOverrunError) as error:
-            raise ConnectionError(f"the response is truncated or not HTTP: {type(error).__name__}") from None
+            head = h11.Request(method=method, target=target.encode(), headers=[(k, v.encode()) for k, v in fields])
+            self.writer.write(http.send(head) + http.send(h11.Data(body)) + http.send(h11.EndOfMessage()))
+            return await self._answer(http)
+        except h11.ProtocolError as error:  # its text can quote a token
+            raise ConnectionError(f"the message is truncated or not HTTP: {type(error).__name__}") from None
 
-    async def _read_answer(self) -> Answer:
-        version, code, *_ = (await self._read_line()).split()
-        status, headers = int(code), await self._read_headers()
-        if status < 200 and status != SWITCHING_PROTOCOLS:
-            return await self._read_answer()
-        body = b"" if status in _WITHOUT_BODY else await self._read_body(headers)
-        if version != "HTTP/1.1" or headers.get("Connection", "").lower() == "close":
+    async def _answer(self, http: h11.Connection) -> Answer:
+        body = bytearray()
+        while http.their_state in (h11.SEND_RESPONSE, h11.SEND_BODY):
+            event = http.next_event()
+            if event is h11.NEED_DATA:
+                http.receive_data(await self.reader.read(BLOCK))
+            elif isinstance(event, h11.Data):
+                body += event.data
+            elif isinstance(event, h11.Response | h11.InformationalResponse):
+                head = event
+        if http.their_state is h11.MUST_CLOSE:
             self.close()
-        return Answer(status, headers, body)
-
-    async def _read_headers(self) -> dict[str, str]:
-        headers = {}
-        while line := await self._read_line():
-            name, _, value = line.partition(":")
-            headers[name.title()] = value.strip()
-        return headers
-
-    async def _read_body(self, headers: Mapping[str, str]) -> bytes:
-        if headers.get("Transfer-Encoding", "").lower() == "chunked":
-            return await self._read_chunks()
-        if "Content-Length" in headers:
-            return await self.reader.readexactly(int(headers["Content-Length"]))
-        return await self.reader.read()
-
-    async def _read_chunks(self) -> bytes:
-        chunks = []
-        while size := int((await self._read_line()).partition(";")[0], 16):
-            chunks.append(await self.reader.readexactly(size))
-            await self._read_line()
-        await self._read_headers()
-        return b"".join(chunks)
-
-    async def _read_line(self) -> str:
-        return (await self.reader.readuntil()).decode("latin-1").strip()
+        if http.their_state is h11.SWITCHED_PROTOCOL:
+            body += http.trailing_data[0]
+        headers = {name.decode().title(): value.decode("latin-1") for name, value in head.headers}
+        return Answer(head.status_code, headers, bytes(body))

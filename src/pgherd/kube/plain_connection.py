@@ -65,7 +65,7 @@ class PlainConnection:
         with closing(connection):
             if answer.status != SWITCHING_PROTOCOLS:
                 raise refusal(call.action, answer.status, answer.body, answer.headers)
-            socket = PlainWebSocket(connection.reader, connection.writer, answer.headers.get("Sec-Websocket-Protocol"))
+            socket = PlainWebSocket(connection, answer)
             with closing(socket), pinging(socket):
                 yield socket
 

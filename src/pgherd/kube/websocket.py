@@ -1,22 +1,19 @@
-"""The WebSocket that exec needs, and the client's frames of RFC 6455 for a plain connection."""
+"""The WebSocket that exec needs, and its form for a plain connection."""
 
 from __future__ import annotations
 
 import asyncio
-import os
-import struct
+import io
 from collections.abc import AsyncIterator, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any, NamedTuple, Protocol
+from typing import Any, Protocol
+
+import websocket
+
+from pgherd.plain_http import BLOCK, Answer, HttpConnection
 
 PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
 PING_SECONDS = 10.0
-
-_BINARY, _CLOSE, _PING, _PONG = 2, 8, 9, 10
-_FINAL = _MASKED = 0x80
-_TWO_BYTES, _EIGHT_BYTES = 126, 127
-"""Values in place of a frame's length, which announce a longer field."""
-_NORMAL_CLOSURE = (1000).to_bytes(2)
 
 
 class WebSocket(Protocol):
@@ -54,69 +51,64 @@ def pinging(socket: WebSocket) -> Iterator[None]:
         task.cancel()
 
 
-class Message(NamedTuple):
-    data: bytes
-
-
 class PlainWebSocket:
-    """A :class:`WebSocket` on streams that have completed the handshake."""
+    """A :class:`WebSocket` on a connection whose handshake has got this ``answer``."""
 
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, protocol: str | None) -> None:
-        self._reader, self._writer = reader, writer
-        self.protocol = protocol
+    def __init__(self, connection: HttpConnection, answer: Answer) -> None:
+        self.protocol = answer.headers.get("Sec-Websocket-Protocol")
+        self._connection = connection
+        self._socket = _Socket(connection.writer, answer.body)
+        self._frames = websocket.WebSocket()
+        self._frames.sock = self._socket  # type: ignore[assignment]
 
     def __aiter__(self) -> PlainWebSocket:
         return self
 
-    async def __anext__(self) -> Message:
-        fragments = []
-        while True:
-            try:
-                is_final, opcode, payload = await self._read_frame()
-            except (EOFError, OSError):
-                raise StopAsyncIteration from None
-            if opcode == _CLOSE:
-                raise StopAsyncIteration
-            if opcode == _PING:
-                self._write_frame(_PONG, payload)
-            elif opcode != _PONG:
-                fragments.append(payload)
-                if is_final:
-                    return Message(b"".join(fragments))
+    async def __anext__(self) -> websocket.ABNF:
+        with suppress(EOFError, OSError, websocket.WebSocketException):
+            message = await self._receive()
+            if message.opcode != websocket.ABNF.OPCODE_CLOSE:
+                return message
+        raise StopAsyncIteration
 
     async def send_bytes(self, data: bytes) -> None:
         """Send a message, with backpressure. Raises ConnectionError."""
-        self._write_frame(_BINARY, data)
-        await self._writer.drain()
+        self._frames.send_bytes(data)
+        await self._connection.writer.drain()
 
     async def ping(self) -> None:
-        self._write_frame(_PING, b"")
+        self._frames.ping()
 
     def close(self) -> None:
-        """Announce the end. The caller closes the streams."""
-        self._write_frame(_CLOSE, _NORMAL_CLOSURE)
+        """Announce the end. The caller closes the connection."""
+        self._frames.send_close()
 
-    async def _read_frame(self) -> tuple[bool, int, bytes]:
-        first, length = await self._reader.readexactly(2)
-        if length >= _TWO_BYTES:
-            length = int.from_bytes(await self._reader.readexactly(2 if length == _TWO_BYTES else 8))
-        return bool(first & _FINAL), first & 0x0F, await self._reader.readexactly(length)
+    async def _receive(self) -> websocket.ABNF:
+        while True:
+            with suppress(BlockingIOError):  # the library keeps the incomplete frame
+                message: websocket.ABNF = self._frames.recv_data_frame()[1]
+                return message
+            if not (received := await self._connection.reader.read(BLOCK)):
+                raise EOFError
+            self._socket.received = io.BytesIO(received)
 
-    def _write_frame(self, opcode: int, payload: bytes) -> None:
+
+class _Socket:
+    """The non-blocking socket that websocket-client expects."""
+
+    def __init__(self, writer: asyncio.StreamWriter, received: bytes) -> None:
+        self._writer = writer
+        self.received = io.BytesIO(received)
+
+    def gettimeout(self) -> float:
+        return 0
+
+    def recv(self, size: int) -> bytes:
+        if data := self.received.read(size):
+            return data
+        raise BlockingIOError
+
+    def send(self, data: bytes) -> int:
         if not self._writer.is_closing():
-            self._writer.write(_header(opcode, len(payload)) + _masked(payload))
-
-
-def _header(opcode: int, length: int) -> bytes:
-    if length < _TWO_BYTES:
-        return struct.pack("!BB", _FINAL | opcode, _MASKED | length)
-    if length < 1 << 16:
-        return struct.pack("!BBH", _FINAL | opcode, _MASKED | _TWO_BYTES, length)
-    return struct.pack("!BBQ", _FINAL | opcode, _MASKED | _EIGHT_BYTES, length)
-
-
-def _masked(payload: bytes) -> bytes:
-    """Return a random key, followed by the payload XOR that key."""
-    key, length = os.urandom(4), len(payload)
-    repeated = (key * (length // 4 + 1))[:length]
-    return key + (int.from_bytes(payload) ^ int.from_bytes(repeated)).to_bytes(length)
+            self._writer.write(data)
+        return len(data)

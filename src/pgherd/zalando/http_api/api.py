@@ -157,7 +157,7 @@ class ZalandoApi:
         address = self.leadership.address()
         if RELAYED in request.headers or not address:
             raise PgherdError("no operator is the leader, or its address is unknown; try again")
-        answer = await http_get(address + request.path, {RELAYED: "1"})
+        answer = await http_get(address + request.rel_url.raw_path, {RELAYED: "1"})
         return answer.status, json.loads(answer.body)
 
 
