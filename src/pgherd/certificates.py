@@ -27,6 +27,7 @@ AUTHORITY = {"basicConstraints": "critical,CA:TRUE,pathlen:0", "keyUsage": "crit
 CLIENT = {"basicConstraints": "critical,CA:FALSE", "extendedKeyUsage": "clientAuth"}
 """Extensions of a role's certificate. It cannot pose as a server."""
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----\n", re.DOTALL)
+_REQUEST = re.compile(r"-----BEGIN CERTIFICATE REQUEST-----.+?-----END CERTIFICATE REQUEST-----\n", re.DOTALL)
 _KEY = re.compile(r"-----BEGIN ([A-Z ]*)PRIVATE KEY-----.+?-----END \1PRIVATE KEY-----\n", re.DOTALL)
 
 
@@ -54,30 +55,44 @@ async def make_pair(name: str, extensions: Mapping[str, str], valid: timedelta, 
     # The old and new CA may have the same name, so key identifiers distinguish them.
     settings += ["subjectKeyIdentifier=hash", "authorityKeyIdentifier=keyid:always"]
     settings += [f"{extension}={value}" for extension, value in extensions.items()]
-    command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
-    command += ["-days", str(valid.days), "-keyout", "-", "-out", "-"]
+    inputs = {"-CA": authority.certificate, "-CAkey": authority.key.reveal()} if authority else {}
+    certificate, key = await _run(["-x509", "-days", str(valid.days)], settings, inputs, _CERTIFICATE)
+    return Pair(certificate, key)
+
+
+async def make_request(description: str) -> str:
+    """Return a certificate request (PEM) whose subject is one line of ASCII without quotes. Its key is discarded.
+
+    Raises LocalError when ``openssl`` is missing or fails.
+    """
+    settings = ["[req]", "distinguished_name=name", "prompt=no", "string_mask=utf8only"]
+    settings += ["[name]", f"description='{description}'"]  # a common name would be too short
+    request, _ = await _run(["-new"], settings, {}, _REQUEST)
+    return request
+
+
+async def _run(
+    options: Sequence[str], settings: Sequence[str], inputs: Mapping[str, str], result: re.Pattern[str]
+) -> tuple[str, Secret]:
+    """Run ``openssl req`` with a new key. Return the ``result`` in its output, and the key."""
+    command = ["openssl", "req", *options, "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
+    command += ["-keyout", "-", "-out", "-"]
+    inputs = {"-config": "\n".join([*settings, ""]), **inputs}
+    pipe = asyncio.subprocess.PIPE
     with ExitStack() as files:
-        inputs = {"-config": "\n".join([*settings, ""])}
-        if authority is not None:
-            inputs |= {"-CA": authority.certificate, "-CAkey": authority.key.reveal()}
         descriptors = [files.enter_context(_in_memory(text)) for text in inputs.values()]
         for option, descriptor in zip(inputs, descriptors, strict=True):
             command += [option, _path(descriptor)]
-        return await _run(command, descriptors)
-
-
-async def _run(command: Sequence[str], descriptors: Sequence[int]) -> Pair:
-    pipe = asyncio.subprocess.PIPE
-    try:
-        process = await asyncio.create_subprocess_exec(*command, stdout=pipe, stderr=pipe, pass_fds=descriptors)
-    except FileNotFoundError:
-        raise LocalError("cannot create a certificate: install openssl where the operator runs") from None
-    output, complaint = await process.communicate()
+        try:
+            process = await asyncio.create_subprocess_exec(*command, stdout=pipe, stderr=pipe, pass_fds=descriptors)
+        except FileNotFoundError:
+            raise LocalError("cannot create a certificate: install openssl where pgherd runs") from None
+        output, complaint = await process.communicate()
     text = output.decode()
-    certificate, key = _CERTIFICATE.search(text), _KEY.search(text)
-    if process.returncode or certificate is None or key is None:
+    made, key = result.search(text), _KEY.search(text)
+    if process.returncode or made is None or key is None:
         raise LocalError(f"openssl failed to create a certificate: {complaint.decode().strip()[-200:]}")
-    return Pair(certificate[0], Secret(key[0]))
+    return made[0], Secret(key[0])
 
 
 @contextmanager

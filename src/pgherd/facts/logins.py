@@ -24,7 +24,7 @@ from pgherd.facts.view import Condition, Part, View
 _MAX_ROLE_BYTES = 63
 SIGNER = "pgherd.io/login"
 SUBJECT = "pgherd-login {cluster} {verifier}"
-"""The common name of the subject; ``cluster`` is ``NAMESPACE/name``."""
+"""The description in the request's subject; ``cluster`` is ``NAMESPACE/name``."""
 _SUBJECT = re.compile(
     rb"pgherd-login ([a-z0-9-]{1,63})/([a-z0-9.-]{1,253}) "
     rb"(SCRAM-SHA-256\$[0-9]{4,6}:[A-Za-z0-9+/=]{16,88}\$[A-Za-z0-9+/=]{44}:[A-Za-z0-9+/=]{44})"

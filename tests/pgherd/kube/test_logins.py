@@ -18,8 +18,8 @@ import pytest
 import yaml
 
 from pgherd.act import objects
+from pgherd.certificates import make_request
 from pgherd.client.operations import logins
-from pgherd.client.operations.certificate_request import certificate_request
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.key import Key
@@ -110,8 +110,8 @@ def allow(server: KubeServer, namespace: str, name: str, rules: list[Any], every
     assert server.call("POST", f"{place}/{kind.lower()}bindings", binding).code == 201
 
 
-def requested(namespace: str, name: str, cluster: str = "shop", **claims: Any) -> dict[str, Any]:
-    pem = certificate_request(SUBJECT.format(cluster=f"{namespace}/{cluster}", verifier=VERIFIER))
+async def requested(namespace: str, name: str, cluster: str = "shop", **claims: Any) -> dict[str, Any]:
+    pem = await make_request(SUBJECT.format(cluster=f"{namespace}/{cluster}", verifier=VERIFIER))
     request = base64.b64encode(pem.encode()).decode()
     return {
         "apiVersion": LOGIN_REQUESTS.api_version,
@@ -138,8 +138,8 @@ async def create(kube: Kube, request: dict[str, Any]) -> str:
 async def test_no_user_can_request_a_login_for_another(people: People) -> None:
     ann = people.user("ann")
     claims = {"username": ann, "uid": "1", "groups": ["system:masters"], "extra": {"a": ["b"]}}
-    forged = await create(people.eve, requested(people.namespace, "forged", **claims))
-    honest = await create(people.ann, requested(people.namespace, "honest"))
+    forged = await create(people.eve, await requested(people.namespace, "forged", **claims))
+    honest = await create(people.ann, await requested(people.namespace, "honest"))
 
     async def judged() -> bool:
         asked = await people.asked()
@@ -153,8 +153,8 @@ async def test_no_user_can_request_a_login_for_another(people: People) -> None:
 
 
 async def test_no_user_changes_the_request_of_another(people: People) -> None:
-    name = await create(people.ann, requested(people.namespace, "ann"))
-    other = requested(people.namespace, "ann", "elsewhere")["spec"]
+    name = await create(people.ann, await requested(people.namespace, "ann"))
+    other = (await requested(people.namespace, "ann", "elsewhere"))["spec"]
     with pytest.raises(Forbidden):
         await people.eve.patch(LOGIN_REQUESTS.at("", name), {"spec": other})
     before = (await people.admin.get(LOGIN_REQUESTS.at("", name))).spec
@@ -163,7 +163,7 @@ async def test_no_user_changes_the_request_of_another(people: People) -> None:
 
 
 async def test_a_permission_for_one_cluster_does_not_apply_to_another(people: People) -> None:
-    name = await create(people.ann, requested(people.namespace, "other", "till"))
+    name = await create(people.ann, await requested(people.namespace, "other", "till"))
     assert not (await people.asked("till"))[name].allowed
 
 
@@ -187,7 +187,7 @@ async def test_the_response_of_the_operator_reaches_the_requester(people: People
             await asyncio.sleep(0.05)
 
     key = Key(people.namespace, "shop")
-    await create(people.ann, requested(people.namespace, "first"))
+    await create(people.ann, await requested(people.namespace, "first"))
     await until(lambda: _all_allowed(people))
     serving = asyncio.create_task(serve())
     try:

@@ -7,7 +7,7 @@ import base64
 import secrets
 from dataclasses import dataclass
 
-from pgherd.client.operations.certificate_request import certificate_request
+from pgherd.certificates import make_request
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.logins import SIGNER, SUBJECT, LoginRequest, login_role
@@ -38,7 +38,7 @@ async def ask(kube: Kube, cluster: Key, within: float = WITHIN) -> GivenLogin:
     """
     password = draw_password()
     verifier = await make_verifier("", password, SCRAM)
-    pem = certificate_request(SUBJECT.format(cluster=cluster, verifier=verifier.reveal()))
+    pem = await make_request(SUBJECT.format(cluster=cluster, verifier=verifier.reveal()))
     request = {
         "apiVersion": LOGIN_REQUESTS.api_version,
         "kind": LOGIN_REQUESTS.kind,
