@@ -77,7 +77,7 @@ def test_a_control_character_is_named_with_its_place() -> None:
         "a: é\n".encode("utf-16"),
         codecs.BOM_UTF16_BE + "a: é\n".encode("utf-16-be"),
         codecs.BOM_UTF8 + "a: é\r\n".encode(),
-        "a: é\n".encode() + "# é 'b'\n".encode("latin-1"),
+        "a: é\r\n".encode("utf-16-le"),
     ],
 )
 def test_encodings(tmp_path: Path, content: bytes) -> None:
@@ -93,8 +93,8 @@ def test_standard_input_can_be_read_again(monkeypatch: pytest.MonkeyPatch) -> No
         assert (read_text("-"), read_text("-")) == (text, text)
 
 
-@pytest.mark.parametrize("content", ["a: 1\nb: é\n", "a: |\n  # é\n", "a: 1\n'é': 2\n", "a: 1\nb: [ # é\n"])
-def test_a_value_in_another_encoding_is_named_with_its_line(tmp_path: Path, content: str) -> None:
+@pytest.mark.parametrize("content", ["a: 1\nb: é\n", "a: |\n  # é\n", "a: 1\n'é': 2\n", "a: 1\nb: 2 # é\n"])
+def test_a_byte_in_another_encoding_is_named_with_its_line(tmp_path: Path, content: str) -> None:
     file = tmp_path / "file.yaml"
     file.write_bytes(content.encode("latin-1"))
     with pytest.raises(ManifestError, match=r"line 2: contains the byte 0xE9, which is not UTF-8 text; .*iconv"):

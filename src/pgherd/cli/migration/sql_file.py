@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 import sys
 from pathlib import Path
@@ -18,6 +17,7 @@ from pgherd.cli.migration.commits import other_sessions
 from pgherd.cli.migration.program import Program
 from pgherd.cli.migration.retries import CHECK_FIRST, Aftermath
 from pgherd.cli.migration.tunnel import Tunnel
+from pgherd.client.manifests.files import decode
 from pgherd.errors import PgherdError
 
 MAX_FILE_SIZE = 16 * 2**20
@@ -217,7 +217,7 @@ async def _restore_setting(connection: psycopg.AsyncConnection[Any], statement: 
 
 
 def _read(file: str) -> str:
-    """Read the file. Accept UTF-8, and UTF-16 with a BOM as PowerShell writes it."""
+    """Read the file. Refuse a NUL, at which libpq would end a statement."""
     try:
         with sys.stdin.buffer if file == "-" else Path(file).expanduser().open("rb") as stream:
             content = stream.read(MAX_FILE_SIZE + 1)
@@ -225,11 +225,7 @@ def _read(file: str) -> str:
         raise PgherdError(f"{file}: {error.strerror}") from None
     if len(content) > MAX_FILE_SIZE:
         raise PgherdError(f"{file} is larger than 16 MiB. To fix: run it with psql: -- psql -v ON_ERROR_STOP=1 -f FILE")
-    try:
-        text = content.decode("utf-16" if content[:2] in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE) else "utf-8-sig")
-    except UnicodeDecodeError as error:
-        line = content.count(b"\n", 0, error.start) + 1
-        raise PgherdError(f"{file}:{line}: this is not UTF-8. To fix: save the file as UTF-8") from None
+    text = decode(content, file)
     if "\0" in text:
         raise PgherdError(f"{file} is not UTF-8 text. To fix: save the file as UTF-8")
     return text

@@ -6,8 +6,7 @@ skipped. ``-`` is standard input. A ``List`` or ``postgresqlList`` is expanded i
 
 from __future__ import annotations
 
-import codecs
-import re
+import json
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -15,18 +14,11 @@ from functools import cache
 from pathlib import Path
 from typing import Any, TextIO
 
-import yaml
-
 from pgherd.client.manifests.kinds import is_ours, type_fault
 from pgherd.client.manifests.line_numbers import Document, documents
-from pgherd.client.manifests.sizes import text_fault
-from pgherd.client.manifests.yaml_text import values
 from pgherd.errors import Fault, ManifestError, PgherdError
 
 SUFFIXES = frozenset({".yaml", ".yml", ".json"})
-UNREADABLE = "\ue0ff"
-"""Stands for a byte that is not UTF-8. No font has this character."""
-_ESCAPED = re.compile("[\udc80-\udcff]")
 
 
 @dataclass(frozen=True)
@@ -52,24 +44,21 @@ class ObjectInFile:
 
 
 def read_text(file: str) -> str:
-    """Read a file, or standard input for ``-``. Accepts UTF-8, and UTF-16 with a BOM as PowerShell writes it.
-
-    Bytes of another encoding are accepted in comments. Raises PgherdError for a file that cannot be read, and
-    ManifestError with the line of other bytes that are not UTF-8.
-    """
+    """Read a file, or standard input for ``-``. Raises PgherdError, also like :func:`decode`."""
     try:
-        content = _content(sys.stdin) if file == "-" else Path(file).read_bytes()
+        return decode(_content(sys.stdin) if file == "-" else Path(file).read_bytes(), file)
     except OSError as error:
         raise PgherdError(f"{file}: {error.strerror}") from None
-    encoding = "utf-16" if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
+
+
+def decode(content: bytes, file: str) -> str:
+    """Decode UTF-8, or UTF-16 as PowerShell writes it. Raises ManifestError with the line of other bytes."""
     try:
-        return content.decode(encoding)
+        return content.decode(json.detect_encoding(content))
     except UnicodeDecodeError as error:
-        if encoding == "utf-8-sig" and (text := _with_readable_values(content)) is not None:
-            return text
-        line = content.count(b"\n", 0, error.start) + 1
+        line = error.object.count(b"\n", 0, error.start) + 1
         fix = f"save the file as UTF-8, for example: iconv -f ISO-8859-1 -t UTF-8 {file}"
-        problem = f"contains the byte 0x{content[error.start]:02X}, which is not UTF-8 text"
+        problem = f"contains the byte 0x{error.object[error.start]:02X}, which is not UTF-8 text"
         raise ManifestError("standard input" if file == "-" else file, [Fault(f"line {line}", problem, fix)]) from None
 
 
@@ -77,21 +66,6 @@ def read_text(file: str) -> str:
 def _content(stream: TextIO) -> bytes:
     """Read standard input. Cached, because a command may need it twice."""
     return stream.buffer.read()
-
-
-def _with_readable_values(content: bytes) -> str | None:
-    """The text, if all bytes that are not UTF-8 are in comments; there they become question marks."""
-    if b"\0" in content or text_fault(content.decode("latin-1")):  # such as a dump, whose parsing takes long
-        return None
-    text = content.decode("utf-8", "surrogateescape")
-    marked = _ESCAPED.sub(UNREADABLE, text)
-    if UNREADABLE in text:
-        return None
-    try:
-        is_value = any(UNREADABLE in value for value in values(marked))
-    except yaml.YAMLError:
-        return None
-    return None if is_value else marked.replace(UNREADABLE, "?")
 
 
 def files_of(paths: Sequence[str]) -> list[str]:

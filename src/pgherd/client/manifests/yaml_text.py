@@ -71,11 +71,6 @@ def dump(value: Any, **options: Any) -> str:
     return str(yaml.dump(value, Dumper=Dumper, **options))
 
 
-def values(text: str) -> Iterator[str]:
-    """All scalars as they are written. Raises yaml.YAMLError."""
-    return (str(event.value) for event in yaml.parse(text, Loader=_Loader) if isinstance(event, yaml.ScalarEvent))
-
-
 def key_text(node: yaml.Node) -> str:
     """A key as it is sent: ``yes`` without quotes is ``true``."""
     return str(node.value) if node.tag == TEXT else _key(construct(node), node)

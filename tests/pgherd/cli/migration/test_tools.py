@@ -288,8 +288,8 @@ async def test_a_missing_commit_fails(direct, tmp_path):
 @pytest.mark.parametrize(
     ("text", "encoding", "message"),
     [
-        ("SELECT 1;\nSELECT 'é'", "latin-1", "change.sql:2: this is not UTF-8"),
-        ("SELECT 1", "utf-16-le", "is not UTF-8 text"),
+        ("SELECT 1;\nSELECT 'é'", "latin-1", "change.sql: line 2: contains the byte 0xE9"),
+        ("DELETE FROM t\0 WHERE false", "utf-8", "is not UTF-8 text"),
         ("SELECT 1;\n\\i other.sql", "utf-8", "change.sql:2: only psql has"),
         ("COPY t FROM stdin;\n1\n", "utf-8", "change.sql:1: only psql has"),
         ("-- nothing", "utf-8", "has no statement"),
