@@ -25,8 +25,9 @@ from pgherd.client.views.log_lines import (
     merge,
     sources,
 )
-from pgherd.client.views.members import Members, read_members
+from pgherd.client.views.members import NO_MEMBERS, Members, read_members
 from pgherd.client.views.overview import find
+from pgherd.client.views.stopped import no_server
 from pgherd.errors import Forbidden, JobError, KubernetesError, PgherdError
 from pgherd.kube.client import LogOptions
 from pgherd.kube.execute import Command, execute
@@ -51,10 +52,7 @@ ls -tr -- *.csv | xargs tail -q -c {csv_log.PIECE} | tail -c {csv_log.PIECE} | s
 async def show(invocation: Invocation, name: str, member: str, options: LogOptions, *, raw: bool = False) -> None:
     """Print the lines as they come. Unless ``raw``, JSON is shown as text, and routine lines are hidden."""
     async with invocation.session() as session:
-        pod = choose(await read_members(session, name), member)
-        if not pod:
-            await find(session, name)
-            raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
+        pod = await _pod(session, name, member)
         # The end of a finished log can be cut after hiding. A followed log has no end to count from.
         last = options.tail if not (raw or options.follow) else None
         request = replace(options, tail=last + ROUTINE) if last else options
@@ -67,6 +65,13 @@ async def show(invocation: Invocation, name: str, member: str, options: LogOptio
             _print_line(text)
 
 
+async def _pod(session: Session, name: str, member: str) -> str:
+    members = await read_members(session, name)
+    if pod := choose(members, member):
+        return pod
+    raise no_server(await find(session, name), members, "has no pods")
+
+
 def _print_line(text: str) -> None:
     sys.stdout.write(f"{harmless(text)}\n")
     sys.stdout.flush()
@@ -75,10 +80,7 @@ def _print_line(text: str) -> None:
 async def show_postgres(invocation: Invocation, name: str, member: str, tail: int | None) -> None:
     """Print the end of PostgreSQL's own log. Raises PgherdError if the member's container does not run."""
     async with invocation.session() as session:
-        pod = choose(await read_members(session, name), member)
-        if not pod:
-            await find(session, name)
-            raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
+        pod = await _pod(session, name, member)
         try:
             lines = await _postgres_log(session, pod, LAST if tail is None else tail)
         except KubernetesError as error:
@@ -121,8 +123,7 @@ async def show_all(invocation: Invocation, name: str, options: LogOptions, *, ra
 async def _pods(session: Session, name: str) -> Mapping[str, str]:
     pods = await sources(session, name)
     if not pods:
-        await find(session, name)
-        raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
+        raise no_server(await find(session, name), NO_MEMBERS, "has no pods")
     return pods
 
 

@@ -187,7 +187,7 @@ def _noticed(facts: Mapping[str, Any]) -> str:
     """Summarize client impact and duration in one sentence."""
     counts = {**facts["impacts"], "revoked privileges": facts["revocations"]}
     noticed = ", ".join(f"{describe_impact(impact)} ({count})" for impact, count in counts.items() if count)
-    ends = facts["writePause"] and {Impact.NO_MEMBERS, Impact.NO_STANDBY, Impact.READ_ONLY}.isdisjoint(facts["impacts"])
+    ends = facts["writePause"] and not any(one.ends_writes for one in Impact if one in facts["impacts"])
     pause = f"; writes pause for {roughly(facts['writePause'])}" if ends else ""
     length = f"all steps together take {roughly(facts['seconds'])}"
     if facts.get("faults") and not noticed:

@@ -14,8 +14,8 @@ from pgherd.client.queries import application_name, ending
 from pgherd.client.session import LightSession
 from pgherd.client.views.members import CONTAINER, Members, read_members
 from pgherd.client.views.overview import find
+from pgherd.client.views.stopped import no_server
 from pgherd.errors import PgherdError
-from pgherd.fields.stops import stop_of
 from pgherd.kube.execute import Command, attended, execute
 from pgherd.kube.resources import PODS
 
@@ -121,8 +121,5 @@ async def primary(session: LightSession, name: str, members: Members) -> str:
     """Name of the leader's pod. Without a leader, raises PgherdError with the members' states."""
     if members.leader is not None:
         return members.leader.name
-    resource = await find(session, name)
-    if (stop := stop_of(name, resource["spec"])) and not members.rows:
-        raise PgherdError(f"postgresql {session.namespace}/{name} {stop.state}. To fix: {stop.start_command}")
     states = ", ".join(f"{row.name} ({row.trouble or row.state or 'starting'})" for row in members.rows) or "no members"
-    raise PgherdError(f"postgresql {session.namespace}/{name} has no primary: {states}. To fix: pgherd status {name}")
+    raise no_server(await find(session, name), members, f"has no primary: {states}")

@@ -140,3 +140,7 @@ class Reason(StrEnum):
     REWIND_WAITS = "RewindWaits"
     JOBS_RUN = "JobsRun"
     UNKNOWN = "Unknown"
+
+
+STOPPED = (Reason.HIBERNATED, Reason.NO_INSTANCES)
+"""The reasons of ``Ready`` for a cluster that is to have no members, and has no primary."""

@@ -41,6 +41,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.facts.view import View, fields
 from pgherd.facts.volume_kinds import DATA, KINDS, WAL, VolumeKind
 from pgherd.facts.workloads import Deployment, LabelSelector, StatefulSet
+from pgherd.fields.stops import Stop, stop_of
 from pgjobs.image_needs import Needs
 from pgjobs.keys import RECORDED_STORE
 from pgjobs.wal_volume import Stage
@@ -138,6 +139,14 @@ class Observed:
     def known_state(self) -> PatroniState:
         """:attr:`patroni_state`, or an empty one if it is unknown. It cannot prove that something is absent."""
         return PatroniState() if isinstance(self.patroni_state, Unknown) else self.patroni_state
+
+    @property
+    def stop(self) -> Stop | None:
+        """The stop that a valid manifest asks for, without the operator's bounds for the number of members."""
+        if not isinstance(self.manifest, Postgresql):
+            return None
+        spec = self.manifest.spec
+        return stop_of(self.key.name, {"hibernated": spec.hibernated, "numberOfInstances": spec.number_of_instances})
 
     @property
     def dynamic(self) -> Configuration:

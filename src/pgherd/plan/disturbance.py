@@ -100,7 +100,7 @@ class Pass(Cluster):
                 return Scale(current, _wait("the primary leaves its node before members are removed"))
             if wait := self._wait_for_operation(now=True):
                 return Scale(current, wait)
-            if reason := why_not_remove(self.observed, self.statefulset, current - 1):
+            if reason := why_not_remove(self.observed, self.statefulset, current - 1, stops=self.stops):
                 subject = f"scale from {current} to {replica_count(self.context)}"
                 return Scale(current, (Blocked(subject, reason, needs_user=True),))
         scale = plan_scale(self)

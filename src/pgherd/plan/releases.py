@@ -11,7 +11,6 @@ Only the teardown of a deleted cluster is exempt (:mod:`pgherd.plan.deletion.tea
 
 from __future__ import annotations
 
-from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.observed import Observed
 from pgherd.facts.workloads import PodDisruptionBudget
 from pgherd.plan import steps
@@ -82,15 +81,12 @@ def obstacle_to(observed: Observed, step: Step) -> str:
     return why_not_release(observed, release) or _why_not_discard(observed, step, release)
 
 
-def why_not_remove(observed: Observed, statefulset: Manifest, replicas: int) -> str:
+def why_not_remove(observed: Observed, statefulset: Manifest, replicas: int, *, stops: bool) -> str:
     """Return why previous data prevents that this StatefulSet is written with ``replicas``; otherwise empty.
 
     A cluster that only stops keeps its volumes for its next start.
     """
-    live, manifest = observed.statefulset, observed.manifest
-    stops = not replicas or (
-        isinstance(manifest, Postgresql) and (manifest.spec.hibernated or not manifest.spec.number_of_instances)
-    )
+    live, stops = observed.statefulset, stops or not replicas
     if live is None or replicas >= live.spec.replicas or (stops and not _deletes_claims(statefulset)):
         return ""
     members = {f"{observed.key.name}-{ordinal}" for ordinal in range(replicas, live.spec.replicas)}
@@ -111,7 +107,8 @@ def _why_not_discard(observed: Observed, step: Step, release: Release) -> str:
         case Apply() | Adopt():
             written = [step.manifest] if isinstance(step, Apply) else _adopted(step)
             sets = (one for one in written if one["kind"] == "StatefulSet")
-            reasons = [why_not_remove(observed, one, one["spec"]["replicas"]) for one in sets]
+            stops = observed.stop is not None
+            reasons = [why_not_remove(observed, one, one["spec"]["replicas"], stops=stops) for one in sets]
         case _:
             reasons = [_why_not_erase(observed, member, Cause.MOVE) for member in sorted(release.erased)]
     for member in sorted(dropped_volumes(observed, release)) if release != NOTHING else ():

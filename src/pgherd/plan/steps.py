@@ -45,6 +45,11 @@ class Impact(StrEnum):
         """True if no client can write during the step."""
         return self in (Impact.STOP_WRITES, Impact.RESTART_PRIMARY, Impact.SWITCHOVER)
 
+    @property
+    def ends_writes(self) -> bool:
+        """True if writes return only after another change."""
+        return self in (Impact.NO_MEMBERS, Impact.NO_STANDBY, Impact.READ_ONLY)
+
 
 _REWORDED: dict[str, str] = {
     Impact.NO_MEMBERS: "an outage: the database is stopped until it has members again",

@@ -18,11 +18,13 @@ import msgspec
 from pgherd.api.conditions import Reason
 from pgherd.client.objects import age, at_path
 from pgherd.conditions.details import details_of
+from pgherd.conditions.names import STOPPED
 from pgherd.conditions.problems import meaning_of, problems
 from pgherd.conditions.table import Severity
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.facts.view import fields
+from pgherd.fields.stops import Stop, stop_of
 
 
 class Health(IntEnum):
@@ -99,8 +101,7 @@ class Matter:
 
 def row(resource: PostgresqlResource) -> Row:
     """Build a row from the manifest and the conditions."""
-    spec, status = fields(resource.spec), msgspec.json.decode(resource.status)
-    conditions = {entry["type"]: entry for entry in status.get("conditions") or ()} if isinstance(status, dict) else {}
+    spec, conditions = fields(resource.spec), _conditions(resource)
     health, sentence, lasting = _health(conditions, deleting=resource.metadata.deleting)
     return Row(
         namespace=resource.metadata.namespace,
@@ -119,6 +120,17 @@ def row(resource: PostgresqlResource) -> Row:
         archived="Archiving" in conditions,
         waits=conditions.get("Progressing", {}).get("reason") in (Reason.BLOCKED, Reason.OTHERS_FIRST),
     )
+
+
+def reported_stop(resource: PostgresqlResource) -> Stop | None:
+    """Return the manifest's stop once the status reports it. Until then, a primary may still run."""
+    is_reported = _conditions(resource).get("Ready", {}).get("reason") in STOPPED
+    return stop_of(resource.metadata.name, fields(resource.spec)) if is_reported else None
+
+
+def _conditions(resource: PostgresqlResource) -> dict[str, Any]:
+    status = msgspec.json.decode(resource.status)
+    return {entry["type"]: entry for entry in status.get("conditions") or ()} if isinstance(status, dict) else {}
 
 
 def _recovery(conditions: Mapping[str, Mapping[str, Any]]) -> Recovery:
@@ -141,7 +153,7 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
     ready = conditions.get("Ready", {})
     worst = _worst(conditions)
     if worst is None:
-        has_members = ready.get("reason") not in (Reason.NO_INSTANCES, Reason.HIBERNATED)
+        has_members = ready.get("reason") not in STOPPED
         return (HEALTHY, "", False) if has_members else (Health.HIBERNATED, str(ready.get("message")), False)
     # A new cluster has no primary for a while, which is no failure.
     is_new = conditions.get("Progressing", {}).get("reason") == Reason.CREATING

@@ -13,6 +13,12 @@ from pgherd.forecast.forecast import Forecast
 from pgherd.plan.steps import Impact
 from pgherd.ui.lanes import lanes
 
+_OUTAGES = {
+    Impact.NO_MEMBERS: "The database stops.",
+    Impact.NO_STANDBY: "Writes stop until there is a second member.",
+    Impact.READ_ONLY: "The database becomes read-only.",
+}
+
 
 def forecast_view(key: Key, ahead: ClusterPreview) -> dict[str, Any]:
     """Steps, their drawing over time, and what could not be seen."""
@@ -49,8 +55,8 @@ def promise(forecast: Forecast) -> str:
     if not forecast.steps:
         return "Nothing to do." if not forecast.blocked else "Nothing can be done now."
     first = writes if pauses else "Writes will not pause."
-    if any(item.step.impact is Impact.READ_ONLY for item in forecast.steps):
-        first = "The database becomes read-only."
+    impacts = {item.step.impact for item in forecast.steps}
+    first = next((sentence for impact, sentence in _OUTAGES.items() if impact in impacts), first)
     return f"{first} {'Data is deleted.' if lost else 'Nothing is deleted.'}"
 
 

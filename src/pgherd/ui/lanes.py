@@ -56,6 +56,9 @@ def lanes(steps: Sequence[ForecastStep], members: Sequence[str], leader: str) ->
         if item.step.impact.pauses_writes:
             paused = max(SHORTEST, _place(item.paused, total))
             pauses.append(Bar(place, paused, "pause", f"{item.paused:.0f} s"))
+        if item.step.impact.ends_writes:
+            rest = max(SHORTEST, _place(total - start, total))
+            pauses.append(Bar(min(place, 100 - rest), rest, "pause", "writes stop"))
         if new_leader := _new_leader(item.step):
             bars.setdefault(leads, []).append(
                 Bar(_place(led_from, total), place - _place(led_from, total), "primary", "primary")

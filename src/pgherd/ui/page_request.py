@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable, Hashable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, Generic, TypeVar
 from urllib.parse import unquote
@@ -22,10 +22,11 @@ from pgherd.client.views.figures import Trends
 from pgherd.errors import Forbidden, ManifestError, NotFound, PgherdError
 from pgherd.facts.key import Key
 from pgherd.kube.client import Kube
+from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.background import Background
 from pgherd.ui.changes import Changes
 from pgherd.ui.clock import COOKIE, Clock, clock_of
-from pgherd.ui.fleet import Row
+from pgherd.ui.fleet import Row, reported_stop
 from pgherd.ui.permissions import RIGHTS, SEE, Offers, Permissions, Person
 from pgherd.ui.transfer_runs import Runs
 
@@ -141,9 +142,11 @@ class PageRequest:
         return Places(self.console.changes.namespaces, everywhere)
 
     async def offers(self, namespace: str = "") -> Offers:
-        """Return the actions available in a namespace, by default the one in the URL."""
+        """Return the actions available in a namespace, by default the one in the URL, and for its cluster."""
         namespace = namespace or str(self.http.path_params.get("namespace") or self.kube.namespace)
-        return await self.console.permissions.offers(self.person, self.kube, namespace)
+        offers = await self.console.permissions.offers(self.person, self.kube, namespace)
+        cluster = self.console.changes.caches.get(POSTGRESQLS, namespace, self.http.path_params.get("name", ""))
+        return offers if cluster is None else replace(offers, stop=reported_stop(cluster))
 
     async def archive(self) -> ArchiveContent:
         """List the cluster's archive. Raises PgherdError if it cannot be read."""

@@ -13,6 +13,7 @@ from collections.abc import Hashable, Iterable, Mapping
 from dataclasses import dataclass
 
 from pgherd.client.permissions import Right, may
+from pgherd.fields.stops import Stop
 from pgherd.kube.client import Kube
 from pgherd.kube.identity import OURSELVES, Identity
 from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS, POSTGRESQLS, SECRETS
@@ -53,17 +54,19 @@ class Offers:
     namespace: str
     missing: Mapping[str, Right]
     read_only: bool = False
+    stop: Stop | None = None
+    """The stop of the page's cluster. No operation can run then."""
 
     def __contains__(self, offer: str) -> bool:
-        return offer not in self.missing and not (self.read_only and offer not in ("logs", "passwords"))
+        return not self.reason(offer)
 
     def reason(self, offer: str) -> str:
         """Explain why an action is unavailable. Returns an empty string if it is available."""
-        if offer in self:
-            return ""
         if self.read_only and offer not in ("logs", "passwords"):
             return "this console is read-only"
-        return f"it needs the right to {self.missing[offer]} in namespace {self.namespace}"
+        if offer in self.missing:
+            return f"it needs the right to {self.missing[offer]} in namespace {self.namespace}"
+        return f"the cluster {self.stop.state}; start it first" if self.stop and offer == "operate" else ""
 
 
 class Permissions:

@@ -19,6 +19,7 @@ from pgherd.client.failover_strings import PORT
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
+from pgherd.client.views.stopped import no_server
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.reads import SERVING
 from pgherd.kube.port_forward import forward
@@ -73,7 +74,8 @@ async def target_pod(session: Session, name: str, members: Members, replica: boo
     """Name of the pod to connect to. Raises PgherdError if no member qualifies."""
     if not replica:
         return await primary(session, name, members)
-    if (await find(session, name))["spec"].get("maxReplicaLag"):
+    resource = await find(session, name)
+    if resource["spec"].get("maxReplicaLag"):
         serving = {pod.metadata.name for pod in members.pods if pod.metadata.labels.get(READS) == SERVING}
         rows = [row for row in members.rows if row.name in serving]
     else:
@@ -81,7 +83,7 @@ async def target_pod(session: Session, name: str, members: Members, replica: boo
     for row in rows:
         if row.healthy:
             return row.name
-    raise PgherdError(f"postgresql {session.namespace}/{name} has no healthy replica. To fix: pgherd status {name}")
+    raise no_server(resource, members, "has no healthy replica")
 
 
 async def service_address(session: Session, name: str) -> str:

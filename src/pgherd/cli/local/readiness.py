@@ -18,6 +18,7 @@ from pgherd.client.views.poolers import PoolerRow, read_poolers
 from pgherd.conditions.names import Reason
 from pgherd.errors import LocalError, Overloaded, PatroniError, Unreachable
 from pgherd.facts.members import MemberRole
+from pgherd.fields.stops import Stop, stop_of
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.patroni.reader import read_member
 
@@ -52,11 +53,11 @@ class LocalCluster:
 
     @property
     def desired(self) -> int:
-        return 0 if self.is_hibernated else int(self.resource["spec"].get("numberOfInstances") or 0)
+        return 0 if self.stop else int(self.resource["spec"].get("numberOfInstances") or 0)
 
     @property
-    def is_hibernated(self) -> bool:
-        return bool(self.resource["spec"].get("hibernated"))
+    def stop(self) -> Stop | None:
+        return stop_of(self.name, self.resource["spec"])
 
     @property
     def summary(self) -> str:
@@ -119,8 +120,8 @@ class LocalCluster:
         """Summarize the state in one line."""
         if self.refused:
             return f"{self.name} cannot be created: {self.refused}"
-        if self.is_hibernated:
-            return f"{self.name} is hibernated"
+        if self.stop:
+            return f"{self.name} {self.stop.state}"
         if self.missing:
             return f"{self.name} cannot start: {self.missing}"
         if self.settled and self.ready:

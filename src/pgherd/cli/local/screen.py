@@ -29,15 +29,16 @@ def show(home: Home, clusters: list[LocalCluster], manifest: Path, seconds: floa
         say(f"or in a browser: {console_link(home) or f'{program} console'}")
         say(f"kubeconfig: {home.kubeconfig}")
         return
-    awake = [cluster for cluster in clusters if not cluster.is_hibernated]
+    awake = [cluster for cluster in clusters if not cluster.stop]
     say(f"Ready after {seconds:.0f} s{'' if awake else ', without a running cluster'}.", style="bold")
     if awake:
         _show_pods(awake)
     for cluster in clusters:
         if cluster.refused:
             say(cluster.describe(), style="red")
-        elif cluster.is_hibernated:
-            say(f"{cluster.describe()}. To start it: {program} wake {cluster.name} -n {cluster.namespace}")
+        elif cluster.stop:
+            start = program + cluster.stop.start_command.removeprefix("pgherd")
+            say(f"{cluster.describe()}. To start it: {start} -n {cluster.namespace}")
     first = next((cluster for cluster in awake if cluster.ready), None)
     if first is not None:
         _reach(home, first, program, _from_here(manifest))

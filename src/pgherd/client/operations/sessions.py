@@ -18,6 +18,7 @@ from pgherd.client.queries import json_values, rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
+from pgherd.client.views.stopped import no_server
 from pgherd.errors import NotFound, PgherdError
 
 
@@ -53,11 +54,11 @@ class Target:
 
 async def find_target(session: Session, name: str, member: str, pid: int) -> Target:
     """Find the session on a member, by default the primary. Raises NotFound if it does not exist."""
-    await find(session, name)
+    resource = await find(session, name)
     members = await read_members(session, name, ask_patroni=False)
     row = members.find(member) if member else members.leader
     if row is None:
-        raise PgherdError(f"postgresql {session.namespace}/{name} has no primary. To fix: pgherd status {name}")
+        raise no_server(resource, members, "has no primary")
     (value,) = await json_values(session, row.name, members.superuser, [queries.client_session(pid)], "postgres")
     for found in msgspec.json.decode(value, type=list[DatabaseSession]):
         return Target(row.name, members.superuser, without_constants(found))

@@ -14,6 +14,8 @@ from typing import Any
 from pgherd.client.queries import conninfo, rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members, readable
+from pgherd.client.views.overview import find
+from pgherd.client.views.stopped import no_server
 from pgherd.errors import PgherdError
 from pgherd.kube.exec_pipe import End, pipe
 from pgherd.kube.execute import Command, execute
@@ -78,9 +80,7 @@ async def server(session: Session, cluster: str, database: str) -> Server:
     """Find the cluster's primary. Raises PgherdError if it has none."""
     members = await read_members(session, cluster)
     if members.leader is None:
-        raise PgherdError(
-            f"postgresql {session.namespace}/{cluster} has no primary now. To fix: pgherd status {cluster}"
-        )
+        raise no_server(await find(session, cluster), members, "has no primary now")
     return Server(session, cluster, members.leader.name, members.superuser, database)
 
 

@@ -23,6 +23,7 @@ from pgherd.client.views.members import CONTAINER, Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.performance import current_statements, named
 from pgherd.client.views.server_age import on_age, read_versions
+from pgherd.client.views.stopped import no_server
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import PODS
 from pgjobs.keys import CLONE_UNTIL
@@ -50,7 +51,7 @@ async def read_care(session: Session, name: str) -> Care:
     resource = await find(session, name)
     members = await read_members(session, name, ask_patroni=False)
     if members.leader is None:
-        raise PgherdError(f"postgresql {session.namespace}/{name} has no primary. To fix: pgherd status {name}")
+        raise no_server(resource, members, "has no primary")
     primary = members.leader.name
     pods = [primary, *(row.name for row in members.rows if row.name != primary)]
     parameters = await _read(session, members, primary, (catalog.PARAMETERS, "postgres"), catalog.Parameters)

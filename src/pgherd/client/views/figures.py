@@ -18,6 +18,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.performance import TIMEOUT, Question
+from pgherd.client.views.stopped import no_server
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.data_volume import DataVolume, data_volume
 from pgherd.facts.instances import PATRONI_STATUS
@@ -89,11 +90,11 @@ async def read_trends(session: Session, member: Member, volume_size: str) -> Tre
 
 async def read_statement(session: Session, name: str, key: str, question: Question) -> tuple[str, Report]:
     """Return the member, by default the leader, and its report with a ``statement``. Raises PgherdError."""
-    await find(session, name)
+    resource = await find(session, name)
     members = await read_members(session, name, ask_patroni=False)
     row = members.find(question.member) if question.member else members.leader
     if row is None:
-        raise PgherdError(f"postgresql {session.namespace}/{name} has no primary. To fix: pgherd status {name}")
+        raise no_server(resource, members, "has no primary")
     at = round(max(0, question.at.timestamp())) if question.at else None
     return row.name, await _ask(session, row.name, SamplesArguments(seconds=question.seconds, statement=key, at=at))
 

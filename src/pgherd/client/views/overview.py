@@ -14,7 +14,9 @@ from pgherd.client.session import ReadingSession
 from pgherd.client.views.creation import Stage, creation_stages
 from pgherd.client.views.members import Members, read_members, readable, server_version
 from pgherd.client.views.poolers import read_poolers
+from pgherd.client.views.stopped import stop_in_effect
 from pgherd.columns import UNPROCESSED
+from pgherd.conditions.names import STOPPED
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.data_volume import DataVolume
 from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
@@ -132,13 +134,14 @@ def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str
     scheduled = members.view.scheduled_switchover if isinstance(members.view, PatroniCluster) else None
     patroni = sorted({row.patroni for row in members.rows if row.patroni})
     now = describe_deletion(resource) or _creation(resource, members) or _trouble(members) or _slowness(conditions)
+    count = 0 if stop_in_effect(resource, members) else at_path(resource, ".spec.numberOfInstances")
     return {
         "cluster": {
-            "status": "asleep" if conditions.get("Ready", {}).get("reason") == "Hibernated" else summary,
+            "status": "asleep" if conditions.get("Ready", {}).get("reason") in STOPPED else summary,
             "now": now,
             "data": members.leader.data if members.leader else "",
             "team": at_path(resource, ".spec.teamId") or "",
-            "members": f"{len(members.rows)} of {at_path(resource, '.spec.numberOfInstances')} desired",
+            "members": f"{len(members.rows)} of {count} desired",
             "PostgreSQL": desired if runs in ("", desired) else f"{runs} (the manifest says {desired})",
             "Patroni": ", ".join(patroni),
             "volume": at_path(resource, ".spec.volume.size") or "",

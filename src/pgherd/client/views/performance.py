@@ -24,6 +24,7 @@ from pgherd.client.views import watching
 from pgherd.client.views.fixes import Circumstances, applicable, still_holding
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
+from pgherd.client.views.stopped import no_server
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
@@ -73,7 +74,7 @@ async def read_performance(session: Session, name: str, question: Question) -> P
     manifest = await find(session, name)
     members = await read_members(session, name, ask_patroni=False)
     if not members.rows:
-        raise PgherdError(f"postgresql {session.namespace}/{name} has no pods. To fix: pgherd status {name}")
+        raise no_server(manifest, members, "has no pods")
     names = [members.find(question.member).name] if question.member else [row.name for row in members.rows]
     at = round(max(0, question.at.timestamp())) if question.at else None
     reports = await _reports(session, names, SamplesArguments(seconds=question.seconds, at=at))

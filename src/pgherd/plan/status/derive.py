@@ -261,11 +261,11 @@ def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
 
 def _stopped(observed: Observed) -> DerivedCondition:
     """Return ``Ready`` for a cluster that has no primary, and whose manifest asks for none."""
-    reason, message = Reason.NO_INSTANCES, "spec.numberOfInstances is 0"
-    if isinstance(observed.manifest, Postgresql) and observed.manifest.spec.hibernated:
-        incomplete = f"{_NO_WRITES}, and the hibernation is not complete"
-        state = incomplete if observed.instances else "the cluster is hibernated"
-        reason, message = Reason.HIBERNATED, f"{state} (spec.hibernated); pgherd wake {observed.key.name} starts it"
+    reason, message = Reason.NO_INSTANCES, "the operator's max_instances allows no members"
+    if stop := observed.stop:
+        reason, noun = (Reason.HIBERNATED, "hibernation") if "hibernated" in stop.start else (reason, "scaling to zero")
+        state = f"{_NO_WRITES}, and the {noun} is not complete" if observed.instances else f"the cluster {stop.state}"
+        message = f"{state} ({', '.join(f'spec.{name}' for name in stop.start)}); {stop.start_command} starts it"
     position = observed.known_state.position
     if position is not None and position.is_end and not observed.instances:
         message += f". Its commits end at the WAL position {position}"

@@ -22,6 +22,7 @@ from pgherd.desired.replicas import replica_count
 from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
+from pgherd.facts.run_state import has_members
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.volume_kinds import WAL
 from pgherd.facts.wal_volume import WalSetup, template_stage, wal_report
@@ -83,13 +84,11 @@ def lacks_support(observed: Observed) -> bool:
 
 
 def _adding(observed: Observed, ctx: Context, present: Stage) -> WalSetup:
-    live = observed.statefulset
-    is_stopped = not observed.instances and (live is None or not live.spec.replicas)
     if present.may_hold_wal:
         return WalSetup(Stage.USE)
     if fault := wal_space_fault(ctx):
         return WalSetup(obstacle=str(fault))
-    if is_stopped:
+    if not has_members(observed.statefulset, observed.pods):
         return WalSetup(Stage.USE)
     if present is Stage.ABSENT:
         obstacle = _unready(observed, ctx) or _why_not_begin(observed)

@@ -14,6 +14,7 @@ from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Scenario, preview_cluster
 from pgherd.errors import NotFound
 from pgherd.fields.operation_kinds import KINDS
+from pgherd.fields.stops import stop_of
 from pgherd.ui.forecast_view import forecast_view
 from pgherd.ui.page_request import Page, PageRequest, address, go_to
 
@@ -27,6 +28,11 @@ class Operation:
     argument: str = ""
     needed: bool = False
     action: str = ""
+
+    @property
+    def offer(self) -> str:
+        """A page without an action edits the manifest."""
+        return "operate" if self.action else "edit"
 
     def button(self, value: str) -> str:
         """Return the button label. It names the previewed member, in case the selection has changed since."""
@@ -94,16 +100,21 @@ async def now(request: PageRequest) -> Page:
 
 
 async def wake(request: PageRequest) -> Page:
-    """The steps that start a hibernated cluster."""
+    """Preview (GET) or request (POST) the start of a cluster that is hibernated or scaled to zero."""
     session, key = request.session, request.key
-    patch = {"spec": {"hibernated": None}}
-    edit = ManifestEdit(session, await find(session, key.name), patch)
+    resource = await find(session, key.name)
+    if (stop := stop_of(key.name, resource["spec"])) is None:
+        return go_to(address(key))
+    patch = {"spec": dict(stop.start)}
+    edit = ManifestEdit(session, resource, patch)
     if request.http.method == "POST":
         await edit.send(as_seen=True)
         return go_to(address(key))
     ahead = await preview_cluster(session, key.name, "", Scenario(patch=patch))
-    content: dict[str, Any] = {"word": "wake", "operation": Operation("Wake", "The members start with their data.")}
+    is_scaled = "numberOfInstances" in stop.start
+    effect = "One member starts with its data." if is_scaled else "The members start with their data."
+    content: dict[str, Any] = {"word": "wake", "operation": Operation("Wake", effect)}
     content |= {"value": "", "choices": [], "offers": await request.offers()}
     content["undone"] = edit.warning
-    content["command"] = f"pgherd wake {key.name} -n {key.namespace}"
+    content["command"] = f"{stop.start_command} -n {key.namespace}"
     return Page("operation.html", {**content, **forecast_view(key, ahead)}, key)

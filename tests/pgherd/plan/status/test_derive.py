@@ -157,7 +157,8 @@ def test_a_fault_of_one_concern() -> None:
 
 def test_no_instances() -> None:
     found = conditions(spec={"numberOfInstances": 0})
-    assert found["Ready"] == "False NoInstances: spec.numberOfInstances is 0"
+    stopped = "the cluster is scaled to zero (spec.numberOfInstances); pgherd scale acid-demo 1 starts it"
+    assert found["Ready"] == f"False NoInstances: {stopped}"
     assert found["Degraded"] == "False AsWanted"
     assert summary(previous="Creating", spec={"numberOfInstances": 0}) == "Running"
 
