@@ -240,12 +240,6 @@ SOURCE_HIBERNATED_AT = _annotation(
     _OPERATOR,
     "The last WAL position of a stopped source, in bytes. `unknown` follows if it may have later commits.",
 )
-SLOT_TO_DROP = _annotation(
-    "pgherd.io/slot-to-drop",
-    _CLUSTER,
-    _COMMAND,
-    "During a switch between clusters: the standby cluster, a space, and the slot that it needs until its promotion.",
-)
 DELETION_CONFIRMED = _annotation(
     "pgherd.io/deletion-confirmed",
     _CLUSTER,

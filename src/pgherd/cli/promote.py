@@ -1,7 +1,7 @@
 """``pgherd promote``, ``pgherd demote`` and ``pgherd switchover --to-cluster``.
 
-These commands edit ``spec.standby`` and follow the progress. The operator changes roles once no data can be lost. An
-interrupted command can be run again and resumes from the current state.
+These commands edit ``spec.standby`` and follow the progress. The operator changes roles once no data can be lost,
+and moves the standby's slot. An interrupted command can be run again and resumes from the current state.
 """
 
 from __future__ import annotations
@@ -18,8 +18,9 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operations import perform
 from pgherd.cli.polling import on_interrupt, report_until
+from pgherd.cli.role_obstacle import ObstacleLimit
 from pgherd.cli.tenants import tell_tenants, tenant_warning
-from pgherd.client.cluster_pair import declares_slot, password_warnings, slot_move
+from pgherd.client.cluster_pair import password_warnings
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
@@ -47,6 +48,8 @@ SELECT CASE current_setting('{GATE_SETTING}', true) WHEN 'on' THEN 'closed' ELSE
 """A new primary that still rejects clients has reached neither role."""
 USUAL_HANDOVER = 30.0
 """Seconds in which a switch prints no obstacle. Each side waits for the other, and the cures would offer --force."""
+STATUS_LAG = 15.0
+"""Seconds for which the status may still name an obstacle that the user has removed in the other cluster."""
 
 
 async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) -> None:
@@ -186,10 +189,6 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
         promotion = _source_edit(session, await find(session, other), None)
         await _require_members(demotion)
         await _require_members(promotion)
-        move = slot_move(demotion.seen, promotion.seen)
-        if move is not None:
-            demotion = replace(demotion, patch={**demotion.patch, **move.record})
-            promotion = replace(promotion, patch=move.of_standby)
         demotion.announce(output.warn)
         promotion.announce(output.warn)
         for warning in await password_warnings(session, name, other) if source else ():
@@ -207,12 +206,6 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
             await _wait(demotion, "t", f"follows {other}", patience=USUAL_HANDOVER)
             await promotion.send()
             await _wait(promotion, "f", "accepts writes", earlier=demotion, patience=USUAL_HANDOVER)
-            if move is not None:
-                use_of_slot = replace(demotion, patch=move.of_source)
-                use_of_slot.announce(output.warn)
-                await use_of_slot.send()
-                drop = f", and drops its own slot {move.old}" if declares_slot(demotion.seen, move.old) else ""
-                output.say(f"{name} uses the slot {move.new} of {other}{drop}")
         await tell_tenants(invocation, session, other, name)
         output.say(f"to switch back: pgherd switchover {other} --to-cluster {name}")
 
@@ -257,22 +250,30 @@ async def _wait(
 ) -> None:
     """Print what the operator waits for, until the leader's server says ``in_recovery``: ``t`` or ``f``.
 
-    Raises PgherdError if the edit, or the ``earlier`` one that it needs, is taken back. For ``patience``, see
-    :func:`report_until`.
+    Raises PgherdError if the edit, or the ``earlier`` one that it needs, is taken back, or if an obstacle does not end
+    by itself. For ``patience``, see :func:`report_until`.
     """
-    session, name = edit.session, edit.name
+    session, name, limit = edit.session, edit.name, ObstacleLimit(max(patience, STATUS_LAG))
 
     async def reached() -> bool:
         for needed in filter(None, (earlier, edit)):
             await needed.require()
         members = await read_members(session, name)
         if not members.leader or await _is_in_recovery(session, members.leader.name, members.superuser) != in_recovery:
+            limit.check(await find(session, name), time.monotonic(), _progress(members))
             return False
         output.say(f"{members.leader.name} {what}")
         return True
 
     with on_interrupt(f"the operator continues without this command, until {session.namespace}/{name} {what}"):
         await report_until(session, name, reached, patience=patience)
+
+
+def _progress(members: Members) -> object:
+    """Return a value that changes while a member copies data, or the standby leader catches up."""
+    leader = members.leader
+    catches_up = leader is not None and leader.data and not _keeps_up(members)
+    return leader.position if leader and catches_up else None, [row.copying for row in members.rows]
 
 
 async def _is_in_recovery(session: Session, pod: str, user: str) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -15,12 +16,14 @@ from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.plan import PlanOptions, show_one
-from pgherd.cli.polling import LONG_PAUSE, on_interrupt
+from pgherd.cli.polling import LONG_PAUSE, PAUSE, on_interrupt
+from pgherd.cli.role_obstacle import ObstacleLimit, obstacle_in
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import validate_object
-from pgherd.client.objects import controller_id
+from pgherd.client.objects import Object, conditions_of, controller_id
 from pgherd.client.operations.requests import of_cluster
 from pgherd.client.session import Session
 from pgherd.client.settings import UnknownSettings, readable
@@ -29,6 +32,7 @@ from pgherd.client.views.overview import find
 from pgherd.errors import Overloaded, PgherdError, Unreachable
 from pgherd.facts.merge_patch import merged
 from pgherd.facts.upgrades import read_previous_data
+from pgherd.fields.stops import stop_of
 from pgherd.plan.steps import leaves
 
 
@@ -55,6 +59,7 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
     desired = merged(resource, patch)
     if desired == resource:
         output.say(f"postgresql {session.namespace}/{name} already has these values")
+        await _await_start(session, resource, patch, options)
         return
     config = await readable(session, controller_id(resource), name)
     known, new = (validate_object(Document(one, {}), config, created=True).faults for one in (resource, desired))
@@ -73,6 +78,26 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
         confirm(f"Change {session.namespace}/{name} on {session.server}?", yes=options.yes)
     await edit.send(as_seen=True)
     output.say(f"postgresqls.acid.zalan.do/{name} changed")
+    await _await_start(session, resource, patch, options)
+
+
+async def _await_start(session: Session, seen: Object, patch: Mapping[str, Any], options: ChangeOptions) -> None:
+    """If the patch starts a cluster without members, wait for the operator. Raises PgherdError if it refuses."""
+    name, fields, limit = seen["metadata"]["name"], patch.get("spec") or {}, ObstacleLimit(patience=0)
+    starts = not {"hibernated", "numberOfInstances"}.isdisjoint(fields) and stop_of(name, fields) is None
+    if options.dry_run or not starts or not conditions_of(seen) or seen["status"].get("members") != 0:
+        return
+    if "hibernated" not in fields and seen["spec"].get("hibernated"):
+        return  # it only changes the number of members that a wake will start
+    with on_interrupt(f"the operator starts {name} without this command, as soon as it can"):
+        async with reporting_delays(session, name):
+            while True:
+                with suppress(Unreachable, Overloaded):
+                    resource = await find(session, name)
+                    if resource["status"].get("members") or obstacle_in(resource) is None:
+                        return
+                    limit.check(resource, time.monotonic())
+                await asyncio.sleep(PAUSE)
 
 
 async def _preview(session: Session, name: str, patch: Mapping[str, Any], *, dry_run: bool) -> bool:
@@ -120,10 +145,12 @@ async def sleep(invocation: Invocation, name: str, options: ChangeOptions, *, as
     """Hibernate the cluster if ``asleep`` is true, otherwise wake it. Return once that can begin."""
     async with invocation.session() as session:
         resource = await find(session, name)
+        patch = {"spec": {"hibernated": True if asleep else None}}
         if bool(resource["spec"].get("hibernated")) == asleep:
             output.say(f"postgresql {session.namespace}/{name} is {'already' if asleep else 'not'} hibernated")
+            await _await_start(session, resource, patch, options)
             return
-        await change_one(session, name, {"spec": {"hibernated": True if asleep else None}}, options)
+        await change_one(session, name, patch, options)
         if asleep and not options.dry_run:
             await _await_operations(session, name)
     if not options.dry_run:

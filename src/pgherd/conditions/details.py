@@ -28,6 +28,10 @@ class Details(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     """True if ``spec.maxReplicaLag`` keeps a replica out of the Service."""
     rollout_wait: str = ""
     """The reason why the cluster waits for a rollout slot."""
+    role_obstacle: str = ""
+    """What holds back the start of a stopped cluster, a promotion or a demotion."""
+    role_needs_user: bool = False
+    """True if that obstacle does not end by itself."""
     missing_files: str = ""
     """The warning that the image lacks files that the data needs."""
 

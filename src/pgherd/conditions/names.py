@@ -101,6 +101,7 @@ class Reason(StrEnum):
     ENOUGH = "Enough"
     FILLING = "Filling"
     NO_STANDBY = "NoStandby"
+    SWITCH_INCOMPLETE = "SwitchIncomplete"
     READ_ONLY = "ReadOnly"
     AS_USUAL = "AsUsual"
     SLOW = "Slow"

@@ -102,6 +102,9 @@ CONDITIONS: Mapping[str, Description] = {
             Reason.NO_STANDBY: Meaning(
                 ACTION, "commits wait, because synchronous_mode_strict is on and there is only one member"
             ),
+            Reason.SWITCH_INCOMPLETE: Meaning(
+                ACTION, "the cluster and its source are standbys of each other, so neither accepts writes"
+            ),
             Reason.NO_INSTANCES: Meaning(NOTE, "the manifest asks for no members"),
             Reason.HIBERNATED: Meaning(NOTE, "the cluster is hibernated; pgherd wake starts it"),
             Reason.DATABASES_PENDING: Meaning(

@@ -21,6 +21,7 @@ from pgherd.facts.capacities import Capacities
 from pgherd.facts.declared import NOTHING_DECLARED, Declared
 from pgherd.facts.inheritance import NOTHING_INHERITED, Inheritance
 from pgherd.facts.last_working import FailedChange, LastWorking
+from pgherd.facts.moved_slot import MovedSlot
 from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
 from pgherd.facts.store import Store, StoreKind
@@ -115,6 +116,8 @@ class Context:
         objects that earlier manifests declared, to tell removed ones from those created by hand.
     ``source_address``
         address of the Service that ``spec.standby`` names; empty for a source elsewhere.
+    ``moved_slot``
+        the physical slot that a switch between clusters has moved here, or away from here.
     ``clone_secret``
         name of the Secret with which a clone reads its source; empty for the name that the template gives.
     ``has_legacy_backup_job``
@@ -181,6 +184,7 @@ class Context:
     starts_in_parallel: bool = False
     declared: Declared = NOTHING_DECLARED
     source_address: str = ""
+    moved_slot: MovedSlot = field(default_factory=MovedSlot)
     clone_secret: str = ""
     stream_names: Mapping[str, str] = field(default_factory=dict)
     has_legacy_backup_job: bool = False

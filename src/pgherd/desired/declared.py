@@ -13,7 +13,8 @@ from pgjobs.declared import Declared
 
 def declared_objects(ctx: Context, resource: PostgresqlResource | None) -> Declared:
     """``resource`` has the list of tenants in its status."""
-    slots = {
+    moved = ctx.moved_slot
+    slots = dict.fromkeys(moved.kept, f"delete the standby cluster {moved.kept_for}") | {
         slot.name: f"remove {slot.path}" if slot.is_stream else f"remove {slot.name} from spec.patroni.slots"
         for slot in desired_slots(ctx.postgresql)
     }

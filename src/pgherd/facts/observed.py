@@ -32,7 +32,7 @@ from pgherd.facts.refusals import Refusals
 from pgherd.facts.replication import Replication
 from pgherd.facts.secret_owner import Recipient
 from pgherd.facts.services import NamespacePolicies
-from pgherd.facts.source import Follower, Server, Source, SourceCluster
+from pgherd.facts.source import Follower, Partner, Server, Source, SourceCluster
 from pgherd.facts.store import Store, recorded_store
 from pgherd.facts.teams import Teams
 from pgherd.facts.temporary_clone import is_temporary_clone
@@ -77,6 +77,7 @@ class Observed:
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     right to write may move. ``servers``: member → what its PostgreSQL has answered at that time.
     ``followers``: its standby clusters; read only while it has no members.
+    ``partner``: the cluster of this namespace that it follows, or last followed.
     ``has_deletion_policies``: true if the admission policies are installed; read only for a cluster that needs them.
     ``account_role``: the IAM role of the pods' account; None if the account was not read.
     ``gates``: the pooler gates that have reported their settings.
@@ -114,6 +115,7 @@ class Observed:
     logins: tuple[PendingLogin, ...] = ()
     source_cluster: SourceCluster = field(default_factory=SourceCluster)
     followers: tuple[Follower, ...] = ()
+    partner: Partner | None = None
     source: Source = NOT_ASKED
     servers: Mapping[str, Server] = field(default_factory=dict)
     unread: Mapping[str, str] = field(default_factory=dict)
@@ -147,6 +149,12 @@ class Observed:
             return None
         spec = self.manifest.spec
         return stop_of(self.key.name, {"hibernated": spec.hibernated, "numberOfInstances": spec.number_of_instances})
+
+    @property
+    def last_dynamic(self) -> Configuration:
+        """:attr:`dynamic`, or else the configuration that Patroni has stored; empty if both are unknown."""
+        stored = self.known_state.configuration
+        return self.dynamic or ({} if isinstance(stored, Unknown) else stored)
 
     @property
     def dynamic(self) -> Configuration:

@@ -66,6 +66,21 @@ class Follower(NamedTuple):
     is_reviewed: bool = False
 
 
+class Partner(NamedTuple):
+    """The other cluster of a pair, as its Patroni has stored it.
+
+    ``follows``: it is a standby of the observed cluster. ``asks``: it waits for its promotion. ``needed_slot``: the
+    slot that a switch has moved from it to the observed cluster. ``slots``: its own permanent slots.
+    """
+
+    key: Key
+    is_known: bool = True
+    follows: bool = False
+    asks: bool = False
+    needed_slot: str = ""
+    slots: frozenset[str] = frozenset()
+
+
 @dataclass(frozen=True)
 class Server:
     """A member's PostgreSQL.
@@ -82,12 +97,13 @@ class Server:
 
 @dataclass(frozen=True)
 class SourceServer:
-    """A source that has answered. ``follows``: it streams from the leader of this cluster."""
+    """A source that has answered. ``follows``: it streams from the leader of this cluster, through ``slot``."""
 
     position: Position
     accepts_writes: bool = False
     record: Record | None = None
     follows: bool = False
+    slot: str = ""
 
     @property
     def claims(self) -> bool:

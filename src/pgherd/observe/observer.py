@@ -56,6 +56,7 @@ from pgherd.observe.manifest import read_manifest
 from pgherd.observe.members import ask_members, member_statuses
 from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.network_policies import with_network_policies
+from pgherd.observe.partner import find_partner
 from pgherd.observe.patroni_state import read_patroni_state
 from pgherd.observe.poolers import answering_gates
 from pgherd.observe.previous_secrets import claimed_elsewhere, clone_secret, previous_names
@@ -152,7 +153,7 @@ class Observer:
             },
             account_role=self.surroundings.account_role(key.namespace, config),
         )
-        observed = await self._with_uncached_claims(observed)
+        observed = await self._with_uncached_claims(replace(observed, partner=find_partner(self.caches, observed)))
         observed = await with_network_policies(self.caches, self.surroundings, observed)
         observed = await with_stale_slices(self.surroundings.kube, observed)
         observed = replace(observed, refusals=await read_refusals(self.surroundings.kube, observed, datetime.now(UTC)))

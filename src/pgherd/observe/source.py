@@ -123,7 +123,8 @@ async def _read_source(connection: Connection, *, has_sql: bool) -> _Answer:
         accepts_writes, may_receive = await _show(connection, "SHOW in_hot_standby") != "on", True
     conninfo = await _show(connection, "SHOW primary_conninfo") if has_sql and not accepts_writes else ""
     name = str(psycopg.conninfo.conninfo_to_dict(conninfo).get("application_name") or "")
-    return _Answer(SourceServer(await _position(connection), accepts_writes, record), name, may_receive)
+    slot = "" if accepts_writes else await _show(connection, "SHOW primary_slot_name")
+    return _Answer(SourceServer(await _position(connection), accepts_writes, record, slot=slot), name, may_receive)
 
 
 async def _ask_member(address: Address) -> tuple[Server, Sequence[str]] | None:

@@ -32,6 +32,7 @@ from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.credentials import credential
 from pgherd.plan.effective.checks import effective_context
 from pgherd.plan.leadership.election import needs_parallel_start
+from pgherd.plan.leadership.moved_slot import moved_slot
 from pgherd.plan.previous_secrets import PreviousSecrets, previous_secrets
 from pgherd.plan.secret_access import SecretAccess
 from pgherd.plan.secret_logins import without_foreign_logins
@@ -77,6 +78,7 @@ def requested_context(
         stream_names=_stream_names(observed),
         declared=declared(observed.statefulset),
         source_address=observed.source_cluster.address,
+        moved_slot=moved_slot(observed),
         clone_secret=observed.source_cluster.clone_secret,
         has_legacy_backup_job=observed.child("CronJob", backup_job_names(manifest.name, config)[-1]) is not None,
         zones=observed.zones,

@@ -21,6 +21,8 @@ from pgherd.plan.steps import Step, Wait
 
 START = "the start of the members"
 """The ``what`` of each obstacle that keeps a cluster without members."""
+ROLE = "role of the cluster"
+"""The concern that promotes and demotes the cluster."""
 
 
 @dataclass(frozen=True)

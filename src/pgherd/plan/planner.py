@@ -71,7 +71,7 @@ from pgherd.plan.members.unbound_claims import plan_unbound_claims
 from pgherd.plan.operations.previous_data import plan_previous_data
 from pgherd.plan.operations.transfer import plan_transfers
 from pgherd.plan.operations.version import plan_version
-from pgherd.plan.plan import Blocked, Plan, Section
+from pgherd.plan.plan import ROLE, Blocked, Plan, Section
 from pgherd.plan.replica_reads import plan_replica_reads
 from pgherd.plan.slots import naming_client_slots
 from pgherd.plan.steps import Step, Wait
@@ -186,7 +186,7 @@ CONCERNS = (
     # The StatefulSet records which keys are ours, before Patroni has them (plan/comparison/managed_keys.py).
     Concern("configuration", lambda this: this.configuration, needs=(pods,)),
     Concern("position of the source", plan_source_position, independent=True),
-    Concern("role of the cluster", lambda this: this.cluster_role, needs=(pods,)),
+    Concern(ROLE, lambda this: this.cluster_role, needs=(pods,)),
     Concern("end of the replay", plan_replay_stop),
     # A resized pod must keep its amounts when it is recreated.
     Concern("resize", lambda this: this.resizes, needs=(pods,), independent=True),

@@ -66,10 +66,13 @@ async def _owners(session: Session, resource: Object) -> slots.Owners:
     except Forbidden as refusal:
         session.unread.add("standby clusters that may use a slot", refusal)
         neighbors = []
-    standbys = {
-        standby["standby_primary_slot_name"]: other["metadata"]["name"]
-        for other in neighbors
-        if (standby := at_path(other, ".spec.standby") or {}).get("standby_primary_slot_name")
-        and standby.get("standby_host", "").partition(".")[0] == resource["metadata"]["name"]
-    }
-    return slots.Owners(frozenset(at_path(resource, ".spec.patroni.slots") or ()), streams, standbys)
+    declared = frozenset(at_path(resource, ".spec.patroni.slots") or ())
+    standbys: dict[str, str] = {}
+    for other in neighbors:
+        standby = at_path(other, ".spec.standby") or {}
+        if standby.get("standby_host", "").partition(".")[0] == resource["metadata"]["name"]:
+            # After a switch between clusters, the slot is still declared in the manifest of the previous source.
+            moved = set(at_path(other, ".spec.patroni.slots") or ()) - declared
+            named = standby.get("standby_primary_slot_name")
+            standbys |= dict.fromkeys([named] if named else moved, other["metadata"]["name"])
+    return slots.Owners(declared, streams, standbys)

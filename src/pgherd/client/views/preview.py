@@ -23,7 +23,7 @@ from pgherd.client.session import Session
 from pgherd.client.settings import ASSUMED, UnknownSettings, defaults, of_cluster
 from pgherd.client.views.outside import NamedOrPublished, Outside, SurroundingsOrPublished, TeamsOrPublished
 from pgherd.client.views.overview import find
-from pgherd.client.views.source_objects import fill_followers, fill_source
+from pgherd.client.views.source_objects import fill_followers, fill_partner, fill_source
 from pgherd.client.views.untried import untried
 from pgherd.conditions.details import details_of
 from pgherd.desired.databases.secrets import role_secrets
@@ -143,7 +143,8 @@ async def preview_cluster(
         observer = Observer(caches, http, around, named, session.kube.learned, unread, teams)
         observed = await observer.observe(key, resource, config)
         has_source = await fill_source(outside, caches, observed, has_secrets=has_secrets)
-        if await fill_followers(outside, caches, observed, config) or has_source:
+        has_partner = await fill_partner(outside, caches, observed)
+        if await fill_followers(outside, caches, observed, config) or has_source or has_partner:
             observed = await observer.observe(key, resource, config)
         if not scenario.now and _waits_for_others(resource):
             observed = replace(observed, rollout_wait_reason=await _others_first(session, resource, config, now))

@@ -16,6 +16,7 @@ from pgherd.kube.caches import Caches
 from pgherd.kube.client import Selection
 from pgherd.kube.resources import POSTGRESQLS, SECRETS, SERVICES, Resource
 from pgherd.observe.followers import candidates, is_about_to_start
+from pgherd.observe.partner import partner_uid
 from pgherd.observe.patroni_state import RESOURCES
 from pgherd.observe.source_cluster import (
     READ_OF_SOURCE,
@@ -64,6 +65,20 @@ async def fill_followers(outside: Outside, caches: Caches, observed: Observed, c
         outside.lacks("its standby clusters", refusal)
         return False
     return bool(found)
+
+
+async def fill_partner(outside: Outside, caches: Caches, observed: Observed) -> bool:
+    """Add the other cluster of a pair. True if it is in this namespace."""
+    if not (uid := partner_uid(observed)) or observed.partner is not None:
+        return False
+    try:
+        for other in await outside.session.kube.list(POSTGRESQLS, Selection(observed.key.namespace)):
+            if other.metadata.uid == uid:
+                await _fill_cluster(outside, caches, other.key, has_secrets=False)
+                return True
+    except Forbidden as refusal:
+        outside.lacks("the other cluster of its pair", refusal)
+    return False
 
 
 async def _states(outside: Outside, kind: Resource[Any], label: str) -> list[Any]:

@@ -166,8 +166,13 @@ def _change(key: str, value: Any, effective: Configuration) -> Patch:
 
 
 def _desired_slots(ctx: Context) -> Mapping[str, Mapping[str, str]]:
-    patroni = ctx.postgresql.spec.patroni
-    return {**stream_slots(ctx), **((patroni.slots or {}) if patroni is not None else {})}
+    patroni, moved = ctx.postgresql.spec.patroni, ctx.moved_slot
+    declared = (patroni.slots or {}) if patroni is not None else {}
+    return {
+        **{name: {"type": "physical"} for name in moved.kept},
+        **stream_slots(ctx),
+        **{name: slot for name, slot in declared.items() if name != moved.dropped or name in moved.kept},
+    }
 
 
 def _slots(ctx: Context, effective: Configuration, dropped: Collection[str]) -> Patch:

@@ -11,7 +11,7 @@ from typing import Any
 from pgherd.api.manifest.clone import Standby
 from pgherd.desired.context import Context
 
-SECTION, DELAY = "standby_cluster", "recovery_min_apply_delay"
+SECTION, SLOT, DELAY = "standby_cluster", "primary_slot_name", "recovery_min_apply_delay"
 _OUR_DELAY = "delayed_by_manifest"
 _FROM_ARCHIVE, _FROM_SOURCE = "bootstrap_standby_with_wale", "basebackup_fast_xlog"
 # The variable is empty in a container. Pods that run as local processes each have their own root directory.
@@ -41,7 +41,7 @@ def _source(ctx: Context, standby: Standby, present: Mapping[str, Any]) -> dict[
     return {
         "host": present["host"] if host and present.get("host") in known else ctx.source_address or host,
         "port": (standby.standby_port or None) if host else None,
-        "primary_slot_name": (standby.standby_primary_slot_name or None) if host else None,
+        SLOT: (standby.standby_primary_slot_name or ctx.moved_slot.used or None) if host else None,
     }
 
 

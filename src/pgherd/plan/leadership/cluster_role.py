@@ -17,6 +17,7 @@ from pgherd.facts.source import SourceServer
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.leadership.cures import cannot_follow, why_still_primary, why_still_standby, why_stopped
+from pgherd.plan.leadership.moved_slot import slot_of_source
 from pgherd.plan.leadership.pair import (
     DURING_PAUSE,
     RoleChange,
@@ -27,7 +28,7 @@ from pgherd.plan.leadership.pair import (
     stopped_state,
 )
 from pgherd.plan.leadership.promised_data import lacks_promised_data
-from pgherd.plan.leadership.replay_stop import passes_stop
+from pgherd.plan.leadership.replay_stop import passes_stop, requested_stop, stop_refusal
 from pgherd.plan.leadership.right_to_write import Action, Decision, Hold, decide, may_start
 from pgherd.plan.plan import START, Blocked
 from pgherd.plan.steps import ChangeClusterRole, Step, StoreWriterRecord, Switchover, Wait
@@ -80,6 +81,7 @@ def start_hold(cluster: Cluster) -> Blocked | None:
 
 def change_step(cluster: Cluster, change: RoleChange, record: Record, reason: str) -> ChangeClusterRole:
     """The step that has Patroni change the role."""
+    record = record._replace(slot="" if change.promotes else slot_of_source(cluster.observed))
     return ChangeClusterRole(
         reason=reason,
         cluster=cluster.observed.key.name,
@@ -148,21 +150,30 @@ def _while_waiting(
             cluster, change, obstacle or why_still_standby(cluster, decision.action, decision.record), decision.action
         )
     elif change is not None:
-        yield _blocked(cluster, change, obstacle or why_still_primary(cluster, decision.action))
+        yield _blocked(cluster, change, obstacle or why_still_primary(cluster, decision.action), decision.action)
 
 
 def _blocked(cluster: Cluster, change: RoleChange, because: str, action: Action | None = None) -> Blocked:
     """Report a promotion or demotion that cannot run yet.
 
-    The user is needed if the change would be refused even after the other cluster has taken its new role.
+    The user is needed unless the wait ends by itself, as a handover, a silence, a lag and a failover do.
     """
     observed = cluster.observed
+    is_refused = action in (Action.REFUSE_OTHER_DATA, Action.REFUSE_TO_DISCARD, Action.AWAIT_STOPPED_SOURCE)
     if not change.promotes:
         what = f"following {source_name(observed, cluster.context)}".strip()
-        return Blocked(what, because, seconds=RECHECK, needs_user=bool(cannot_follow(cluster)))
+        return Blocked(what, because, RECHECK, needs_user=is_refused or not change.host or bool(cannot_follow(cluster)))
     is_older = observed.leader is not None and observed.leader.name in older_members(observed)
-    lacks_data = action is Action.AWAIT_STOPPED_SOURCE or bool(lacks_promised_data(observed))
-    return Blocked("the promotion", because, RECHECK, needs_user=is_older or lacks_data)
+    lacks_data = lacks_promised_data(observed) or (requested_stop(observed) and stop_refusal(observed))
+    needs_user = is_refused or is_older or bool(lacks_data) or _source_keeps_writing(observed)
+    return Blocked("the promotion", because, RECHECK, needs_user=needs_user)
+
+
+def _source_keeps_writing(observed: Observed) -> bool:
+    """True if the source accepts writes, and is not about to stop. A Service without a manifest is being deleted."""
+    source, managed = observed.source, observed.source_cluster
+    is_leaving = not managed.state.wants_members or bool(managed.name and not managed.uid)
+    return isinstance(source, SourceServer) and source.accepts_writes and not is_leaving
 
 
 def _no_leader(change: RoleChange) -> str:

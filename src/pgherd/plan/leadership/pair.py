@@ -55,8 +55,7 @@ def role_change(observed: Observed, context: Context) -> RoleChange | None:
 
 def needs_source_archive(observed: Observed, context: Context) -> bool:
     """True while a standby of an archive waits for its promotion. A new pod would no longer find that archive."""
-    stored = observed.known_state.configuration
-    section = (observed.dynamic or ({} if isinstance(stored, Unknown) else stored)).get(SECTION) or {}
+    section = observed.last_dynamic.get(SECTION) or {}
     return bool(section.get("restore_command")) and SECTION in dropped_keys(observed, context).settings
 
 

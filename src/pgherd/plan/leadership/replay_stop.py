@@ -24,7 +24,7 @@ def plan_replay_stop(cluster: Cluster) -> Iterator[Step | Blocked]:
     standby, leader = cluster.postgresql.spec.standby, cluster.observed.leader
     if standby is None or not standby.stop_at or leader is None or requested_stop(cluster.observed) != standby.stop_at:
         return
-    if refusal := _refusal(cluster.observed):
+    if refusal := stop_refusal(cluster.observed):
         yield Blocked(f"stop the replay before {standby.stop_at}", refusal, alarm=True)
     elif progress := passes_stop(cluster.observed, is_forced=False):
         yield Wait(reason=progress, seconds=RECHECK)
@@ -43,7 +43,7 @@ def passes_stop(observed: Observed, *, is_forced: bool) -> str:
     time, stop = requested_stop(observed), replay_stop(observed.leader)
     if not time:
         return ""
-    if refusal := _refusal(observed):
+    if refusal := stop_refusal(observed):
         return refusal
     if stop is None or stop.time != time:
         return f"the standby leader does not run with the stop at {time} yet"
@@ -63,7 +63,7 @@ def replay_state(observed: Observed) -> str:
     return f"; it replays with a delay of {section[DELAY]}" if section.get(DELAY) else ""
 
 
-def _refusal(observed: Observed) -> str:
+def stop_refusal(observed: Observed) -> str:
     leader, stop = observed.leader, replay_stop(observed.leader)
     if stop is not None and stop.state == StopState.TOO_LATE and stop.time == requested_stop(observed):
         return f"the replay had already reached {stop.replayed}. Choose a later time, or restore the source"

@@ -36,7 +36,7 @@ from pgherd.plan.leadership.only_standby import commits_need_standby
 from pgherd.plan.leadership.replay_stop import replay_state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.members.admission import describe_admission
-from pgherd.plan.plan import DerivedCondition, describe_blocked
+from pgherd.plan.plan import ROLE, START, DerivedCondition, describe_blocked
 from pgherd.plan.slots import slot_conditions
 from pgherd.plan.status.backups import archive_conditions, dump_conditions, proof_conditions
 from pgherd.plan.status.data_loss import data_volumes, describe_loss, describe_risk
@@ -48,6 +48,7 @@ from pgherd.plan.status.in_sync import in_sync_conditions
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.status.last_change import LAST_CHANGE, last_change, with_edited_fields
 from pgherd.plan.status.logs import log_conditions
+from pgherd.plan.status.no_writer import why_no_writer
 from pgherd.plan.status.only_copy import no_archive_conditions
 from pgherd.plan.status.poolers import pooler_problems
 from pgherd.plan.status.primary_address import why_no_address
@@ -63,7 +64,6 @@ from pgherd.plan.stranded import describe_emptiness, describe_stranded, describe
 from pgherd.plan.upkeep import closed_gate, misordered_indexes
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 from pgherd.plan.volumes.loss import GONE
-from pgjobs.writer import record_in
 
 __all__ = ["LISTED_STEPS", "Status", "StatusFacts", "derive_status", "same"]
 
@@ -288,23 +288,14 @@ def _writable(facts: StatusFacts, primary: Instance) -> DerivedCondition:
         message = f"{primary.name} is read-only: {why_read_only(observed, primary)}"
         return DerivedCondition(kind, False, Reason.READ_ONLY, message)
     if _is_standby(facts, primary):
-        role = f"is the standby leader{replay_state(observed)}{_unused_right(observed)}"
+        if no_writer := why_no_writer(observed):
+            return DerivedCondition(kind, False, Reason.SWITCH_INCOMPLETE, no_writer)
+        role = f"is the standby leader{replay_state(observed)}"
     elif defaults_to_read_only(primary, observed.patroni):
         role = "is the primary, in read-only mode: default_transaction_read_only is on"
     else:
         role = "accepts writes"
     return DerivedCondition(kind, True, Reason.PRIMARY_UP, f"{primary.name} {role}")
-
-
-def _unused_right(observed: Observed) -> str:
-    """Say that neither cluster of a pair accepts writes, because only the first edit of a switch was made."""
-    record = record_in(observed.dynamic)
-    if record is None or not record.claims or record.asks:
-        return ""
-    return (
-        "; its source has not taken over, so neither accepts writes until one of them loses spec.standby. "
-        "If pgherd switchover --to-cluster was interrupted, run it again"
-    )
 
 
 def _lacks_standby(facts: StatusFacts, primary: Instance) -> bool:
@@ -384,7 +375,12 @@ def _blocked(facts: StatusFacts) -> DerivedCondition:
         reason, details = Reason.OTHERS_FIRST, Details(rollout_wait=rollout_wait)
     else:
         is_stuck = any(item.needs_user for item in blocked) or member_failures(facts.observed).stuck
-        reason, details = Reason.BLOCKED, Details(stuck=is_stuck)
+        role = [
+            item for one in facts.plan.sections for item in one.blocked if one.concern == ROLE or item.what == START
+        ]
+        needs_user = any(item.needs_user or item.alarm for item in role)
+        details = Details(stuck=is_stuck, role_obstacle=describe_blocked(role), role_needs_user=needs_user)
+        reason = Reason.BLOCKED
     return DerivedCondition(ConditionType.PROGRESSING, True, reason, describe_blocked(blocked), details=details)
 
 

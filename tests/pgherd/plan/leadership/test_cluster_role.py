@@ -20,7 +20,6 @@ from pgherd.plan.steps import PatchDynamicConfiguration
 from pgjobs.replication import TAG, Cause, Mode, Stage
 from pgjobs.writer import ZERO, Position, Record, as_patch, record_in, version
 from tests.pgherd.plan.leadership.pairs import CONFIRMED, HERE, OWN, answering
-from tests.pgherd.plan.statuses import conditions
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, STANDBY_LEADER, One, effects, lines, make_cluster
 from tests.support.kube.operation_objects import operation
 
@@ -273,13 +272,6 @@ def test_a_preview_that_cannot_ask_the_source_says_that_writes_may_stop(source: 
     cluster = answering(make_cluster([LEADER], spec=STANDBY, was={}), source)
     unforeseen = forecast(cluster.observed, cluster.config, cluster.now).unforeseen
     assert any("writes stop at once" in sentence for sentence in unforeseen) is is_said
-
-
-@pytest.mark.parametrize(("holder", "is_said"), [(OWN, True), ("source", False)])
-def test_the_status_says_that_neither_cluster_writes_after_the_first_edit(holder: str, is_said: bool) -> None:
-    dynamic = FOLLOWS | as_patch(Record(OWN, 1, holder, HERE.end))
-    ready = conditions(STANDBY_LEADER, REPLICA, spec=STANDBY, dynamic=dynamic)["Ready"]
-    assert ("neither accepts writes until one of them loses spec.standby" in ready) is is_said
 
 
 @pytest.mark.parametrize(("stage", "phase", "waits"), [("Preparing", "Failed", False), ("Switching", "Running", True)])

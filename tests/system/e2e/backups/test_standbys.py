@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import subprocess
 from collections.abc import Callable
 
 import pytest
 
-from pgjobs.keys import SLOT_TO_DROP
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
-from tests.system.e2e.commands import command, done
+from tests.system.e2e.commands import command, done, pgherd
 
 pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-life")]
 
@@ -45,35 +43,32 @@ def test_a_switch_moves_the_slot_and_names_the_passwords_that_change(
 
     assert f"{standby.name} will set the password in its own Secret for zalando," in said
     assert f"{standby.name} has no Secret for report." in said
-    eventually(lambda: slots(standby) == {source.name.replace("-", "_"): True}, "the previous source uses a slot")
+    eventually(lambda: slots(standby) == {"partner": True}, "the previous source uses a slot")
     eventually(lambda: slots(source) == {}, "no slot keeps WAL in the previous source")
+    for cluster in (source, standby):
+        cluster.wait_settled(members=1)
+        assert "slots" not in done(shared, "plan", cluster.name)
 
-    back = ("switchover", standby.name, "--to-cluster", source.name)
-    with subprocess.Popen([*shared.program, *back, "--yes"]) as killed:
-        eventually(lambda: "standby" not in source.resource["spec"], "the promotion is requested")
-        killed.kill()
-    assert standby.resource["spec"]["patroni"]["slots"], "the command was killed before its last step"
-    command(shared, *back)
-
-    assert SLOT_TO_DROP not in standby.resource["metadata"].get("annotations", {})
-    eventually(lambda: slots(source) == {standby.name.replace("-", "_"): True}, "the standby uses a slot again")
+    refused = pgherd(shared, "promote", source.name, "--yes")
+    assert refused.returncode == 1
+    assert "accepts writes, so the clusters would diverge" in " ".join(refused.stderr.split()).rpartition("error")[2]
+    standby.change(standby={"standby_host": source.name})
+    eventually(lambda: slots(source) == {"partner": True}, "two edits move the slot back")
     eventually(lambda: slots(standby) == {}, "the standby keeps no slot")
 
-    with subprocess.Popen(
-        [*shared.program, "switchover", source.name, "--to-cluster", standby.name, "--yes"]
-    ) as killed:
-        eventually(lambda: "standby" not in standby.resource["spec"], "the promotion is requested")
-        killed.kill()
-    assert SLOT_TO_DROP in source.resource["metadata"]["annotations"]
-    eventually(lambda: standby.ask(IN_RECOVERY) is False, "the operator completes the switch")
-    eventually(lambda: source.condition("Replicating").get("status") == "True", "the source follows")
-    command(shared, *back)
-
-    eventually(lambda: slots(source) == {standby.name.replace("-", "_"): True}, "a switch back leaves no slot unused")
-    eventually(lambda: slots(standby) == {}, "the standby keeps no slot after it")
+    source.wait_settled(members=1)
+    source.change(standby={"standby_host": standby.name})
     for cluster in (source, standby):
-        assert SLOT_TO_DROP not in cluster.resource["metadata"].get("annotations", {})
+        eventually(lambda one=cluster: one.condition("Ready")["reason"] == "SwitchIncomplete", "neither is ready")
+        assert f"run pgherd promote {standby.name} to complete the switch" in cluster.condition("Ready")["message"]
+    command(shared, "promote", standby.name)
+    eventually(lambda: slots(standby) == {"partner": True} and slots(source) == {}, "the slot moves again")
+    for cluster in (source, standby):
+        cluster.wait_settled(members=1)
         assert "failover" not in done(shared, "history", cluster.name)
+
+    shared.api.call("DELETE", source.path)
+    eventually(lambda: slots(standby) == {}, "the slot ends with its standby")
 
 
 def test_writes_move_to_a_standby_and_back(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:

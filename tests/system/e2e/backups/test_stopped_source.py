@@ -66,6 +66,13 @@ def request_promotion_in_vain(standby: Cluster, cause: str) -> None:
     eventually(lambda: cause in standby.condition("Progressing").get("message", ""), "the promotion is held back")
 
 
+def refusal(machine: Platform, *words: str) -> str:
+    """Return the output of a command that must end with an obstacle."""
+    result = pgherd(machine, *words, "--yes")
+    assert result.returncode == 1, result.stdout + result.stderr
+    return " ".join(result.stderr.split())
+
+
 def accept_fork(source: Cluster, standby: Cluster) -> None:
     """Follow the cure of a source that does not start beside its promoted standby."""
     cause = f"{standby.name} was promoted in the place of this cluster"
@@ -211,11 +218,11 @@ def test_a_replaced_source_does_not_wake_as_a_second_writer(machine: Platform, s
     assert "standby" not in source.resource["spec"]
 
     machine.api.merge(source.path, {"spec": {"standby": {"standby_host": standby.name}}})
-    printed = command(machine, "wake", source.name)
+    printed = refusal(machine, "wake", source.name)
     cause = "would accept writes despite spec.standby"
     eventually(lambda: source.pods() or cause in source.condition("Progressing").get("message", ""), "it is decided")
     assert not source.pods()
-    assert cause in " ".join(printed.split())
+    assert cause in printed
 
     statefulset = f"{machine.apps}/statefulsets/{source.name}"
     machine.api.call("DELETE", statefulset)
@@ -342,7 +349,8 @@ def test_a_source_starts_beside_its_promoted_standby_only_as_a_fork(machine: Pla
     command(machine, "promote", standby.name)
 
     start = ("wake", source.name) if "hibernated" in stop else ("scale", source.name, "1")
-    assert "was promoted in the place of this cluster" in " ".join(command(machine, *start).split())
+    for _ in range(2):
+        assert "was promoted in the place of this cluster" in refusal(machine, *start)
     accept_fork(source, standby)
 
     source.wait_settled(members=1)
