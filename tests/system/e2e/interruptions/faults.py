@@ -31,6 +31,7 @@ class Fault:
     must_show: bool = False
     lasts: bool = False
     outcomes: Mapping[str, bool] = field(default_factory=dict)
+    prepare: Callable[[Scene], object] = lambda _scene: None
 
 
 @contextlib.contextmanager
@@ -111,6 +112,28 @@ def _is_cut_off(standby: Cluster) -> bool:
     return bool(standby.ask(f"SELECT current_setting('primary_slot_name') = '{SLOT}' AND NOT {streams}"))
 
 
+def _give_slot(scene: Scene) -> None:
+    """The standby gets a slot, as the manual says."""
+    scene.wait_sound()
+    scene.run("set", NAME, "patroni.slots.twin.type=physical")
+    scene.run("set", STANDBY, "standby.standby_primary_slot_name=twin")
+    eventually(lambda: scene.standby.ask("SELECT slot_name = 'twin' FROM pg_stat_wal_receiver"), "it uses the slot")
+
+
+@contextlib.contextmanager
+def _kill_command(scene: Scene) -> Iterator[None]:
+    scene.commands.pop().kill()
+    yield
+
+
+@contextlib.contextmanager
+def _switch_clusters(scene: Scene) -> Iterator[None]:
+    scene.cluster.change(standby={"standby_host": STANDBY})
+    scene.standby.change(standby=None)
+    yield
+    eventually(lambda: scene.writing() is scene.standby, "the standby cluster takes over")
+
+
 def _edits_manifest(operation: Operation, phase: Phase) -> bool:
     if operation.action == "Move":
         return phase.stage == COPYING  # later, the moved volumes would only grow again
@@ -142,4 +165,18 @@ CANCELLED = Fault("cancelled", _cancel, lambda one, phase: bool(one.action) and 
 BROKEN_STREAM = Fault(
     "broken-stream", _break_stream, lambda one, phase: one.has_standby and phase is BEFORE, must_show=True, lasts=True
 )
+COMMAND_KILLED = Fault(
+    "command-killed",
+    _kill_command,
+    lambda operation, phase: operation.name == "cluster-switch" and phase is not BEFORE,
+    prepare=_give_slot,
+)
+DEMOTED = Fault(
+    "demoted",
+    _switch_clusters,
+    lambda operation, phase: operation.name == "restore" and phase.stage == PREPARING,
+    outcomes={PREPARING: False},
+    prepare=Scene.add_standby,
+)
 FAULTS = [LOST_VOLUME, REPLICA_AWAY, PRIMARY_AWAY, OPERATOR_STOPPED, REVERTED, CANCELLED, BROKEN_STREAM]
+FAULTS += [COMMAND_KILLED, DEMOTED]

@@ -25,7 +25,7 @@ from tests.system.e2e.commands import pgherd
 from tests.system.e2e.interruptions.cells import Cell
 from tests.system.e2e.interruptions.cures import asks_for_version, cures
 from tests.system.e2e.interruptions.faults import REVERTED
-from tests.system.e2e.interruptions.leftovers import preparations
+from tests.system.e2e.interruptions.leftovers import has_sound_slots, preparations
 from tests.system.e2e.interruptions.phases import REJOINING
 from tests.system.e2e.interruptions.scene import COPY, Scene, new_scene
 from tests.system.e2e.interruptions.verdicts import (
@@ -77,6 +77,7 @@ def judge(cell: Cell, cleanup: contextlib.ExitStack, *, release: str = "", produ
         observer.watch(lambda: _has_ended(scene), "the operation ends", NeverEnds)
         scene.wait_sound()
         observer.wait_for_writes()
+        observer.watch(lambda: has_sound_slots(scene.awake()), "the pair uses each of its slots", Leftovers)
         _check_restore(scene)
         _check_outcome(observer, cell, before)
         scene.note(f"passed: {len(scene.writer.writes)} commits, of which the fault destroyed {len(scene.destroyed)}")
@@ -85,6 +86,7 @@ def judge(cell: Cell, cleanup: contextlib.ExitStack, *, release: str = "", produ
 
 def _prepare(scene: Scene, cell: Cell) -> None:
     cell.operation.prepare(scene)
+    cell.fault.prepare(scene)
     scene.wait_sound()
     members = scene.cluster.patroni(scene.cluster.primary())["members"]
     (scene.synchronous,) = (one["name"] for one in members if one["role"] in CONFIRMING)
@@ -180,7 +182,7 @@ def _check_outcome(observer: Observer, cell: Cell, before: Set[str]) -> None:
         observer.watch(lambda: not left() or time.time() > deadline, "the preparations are undone")
         if found := left():
             raise Leftovers(f"the operation has left {', '.join(sorted(found))}")
-    with scene.cluster.connect(**OWNER) as session:
+    with scene.writing().connect(**OWNER) as session:
         session.execute("CREATE TABLE schema_change ()")
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from tests.support.platform.clusters import Cluster
@@ -28,3 +28,10 @@ def preparations(place: Platform, cluster: Cluster, ask: Callable[[str], Any]) -
         found |= {f"{name} in {member}" for name in SCRATCH if (place.volume(member) / "pgroot" / name).exists()}
         found |= {f"a job in {member}" for line in place.pids(member).values() if JOB in line}
     return found
+
+
+def has_sound_slots(clusters: Sequence[Cluster]) -> bool:
+    """True unless a leader of a pair has an unused slot besides those of members, or lacks the stream that it needs."""
+    unused = r"SELECT FROM pg_replication_slots WHERE NOT active AND slot_name !~ '_\d+$'"
+    is_served = "NOT pg_is_in_recovery() OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
+    return len(clusters) < 2 or all(one.ask(f"SELECT NOT EXISTS ({unused}) AND ({is_served})") for one in clusters)
