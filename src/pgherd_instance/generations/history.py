@@ -85,6 +85,18 @@ def begin(data: Path) -> None:
     Record(History.begin(generation, datetime.now(UTC)), (generation.identifier,)).write(data)
 
 
+def record_return(data: Path, archived: History) -> None:
+    """Record a rollback in data from a backup, if the last of the ``archived`` switches leads to other data.
+
+    The member that made the rollback has lost its record. The identifiers stay as they are, so that the other members
+    keep the abandoned data.
+    """
+    record, restored = Record.read(data), Generation(str(stored_identifier(data)), int(major_of(data)))
+    known = History.of((*record.history.switches, *archived.switches))
+    if known.switches and (left := known.switches[-1].target).identifier != restored.identifier:
+        replace(record, history=known.after(SwitchKind.ROLLBACK, left, restored, datetime.now(UTC))).write(data)
+
+
 def record_switch(kind: SwitchKind, source: Generation, target: Generation, current: Path, origin: Path) -> None:
     """Record in the directory ``origin`` that it takes over from ``current``. No server may run on either."""
     left, entered = Record.read(current), Record.read(origin)

@@ -12,6 +12,8 @@ The first matching case applies:
   the new data, it keeps any data until its copy is complete (:mod:`fallback`). Without space for that, one member lets
   the others go first (:mod:`second_copy`).
 * The leader's record asks every member to keep this data. The member keeps it as a spare and copies the leader.
+* Only the local record names both, because the leader's data is from an earlier backup. The member keeps its data,
+  which may have no other copy, and copies the leader.
 * The data belongs to another cluster. It is left untouched, and the member does not start.
 
 Without a leader nothing is touched either, because the local data may be the only copy (:mod:`stranded`).
@@ -126,7 +128,7 @@ def follow(layout: InstanceLayout, dcs: Dcs, replication: Role, archive: Mapping
             return
         if (directory := previous.find(layout, desired)) is not None:
             # Data that has never served was prepared by a restore.
-            has_served = desired in Record.read(layout.data).identifiers
+            has_served = any(desired in Record.read(one).identifiers for one in (layout.data, directory))
             _swap_in(layout, dcs, SwitchKind.ROLLBACK if has_served else SwitchKind.RESTORE, directory)
             return
         awaited = desired
@@ -220,13 +222,10 @@ def _leader(layout: InstanceLayout, cluster: Cluster, desired: str) -> Leader | 
 
 def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
     record = Record.load(leader.whole)
-    if own not in record.identifiers:
-        raise ConfigurationError(
-            str(layout.data),
-            "belongs to another cluster and was left untouched",
-            "if it is damaged or no longer needed, pgherd rebuild replaces it, and spares any previous data",
-        )
     has_space = disk_space.measure(layout.root).has_space_for(leader.size + WAL)
+    if own not in record.identifiers:
+        _keep_unknown_data(layout, own, leader, has_space=has_space)
+        return
     if record.replaces == own and not (spare := layout.previous(own, spare=True)).exists():
         if not has_space:
             # It may have rows that no other member has, so it is never deleted here.
@@ -253,6 +252,24 @@ def _join(layout: InstanceLayout, dcs: Dcs, own: str, leader: Leader) -> None:
         logger.info("joined PostgreSQL %s with hard links to the files of PostgreSQL %s", leader.major, current)
     else:
         _make_way(layout, dcs, leader)
+
+
+def _keep_unknown_data(layout: InstanceLayout, own: str, leader: Leader, *, has_space: bool) -> None:
+    """Set aside data that the leader's record lacks. Raises ConfigurationError, and never deletes it."""
+    if leader.identifier not in Record.read(layout.data).identifiers:
+        raise ConfigurationError(
+            str(layout.data),
+            "belongs to another cluster and was left untouched",
+            "if it is damaged or no longer needed, pgherd rebuild replaces it, and spares any previous data",
+        )
+    if not has_space:
+        raise ConfigurationError(
+            str(layout.data),
+            "may have rows that exist nowhere else, and the volume has no space for the leader's data next to it",
+            "increase spec.volume.size",
+        )
+    previous.make_room(layout, own)
+    _keep(layout, layout.previous(own), leader)
 
 
 def _make_way(layout: InstanceLayout, dcs: Dcs, leader: Leader) -> None:

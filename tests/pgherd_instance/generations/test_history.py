@@ -52,6 +52,19 @@ def test_an_aborted_switch_leaves_no_trace(upgraded: tuple[Path, Path]) -> None:
     assert aborted not in history.read(old).switches
 
 
+def test_data_from_a_backup_before_the_last_switch_records_its_return(upgraded: tuple[Path, Path]) -> None:
+    old, new = upgraded
+    history.record_return(old, history.read(new))
+    assert switches(old) == [*switches(new), (SwitchKind.ROLLBACK, OLD)]
+    assert NEW.identifier not in Record.read(old).identifiers, "the other members keep that data"
+
+
+def test_data_that_is_ahead_of_the_archive_records_no_return(upgraded: tuple[Path, Path]) -> None:
+    old, new = upgraded
+    history.record_return(new, history.read(old))
+    assert switches(new) == [(SwitchKind.CREATE, OLD), (SwitchKind.LOGICAL, NEW)]
+
+
 def test_data_that_takes_over_again_may_have_unique_rows(upgraded: tuple[Path, Path]) -> None:
     old, new = upgraded
     assert not Record.read(old).has_unique_rows

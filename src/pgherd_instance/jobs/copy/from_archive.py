@@ -13,7 +13,7 @@ from pathlib import Path
 
 import psycopg
 
-from pgarchive import data_size, environment, fallback, holds, restore, writers
+from pgarchive import data_size, environment, fallback, holds, restore, switches, writers
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
@@ -22,6 +22,7 @@ from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import is_own
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
 from pgarchive.survey import survey
+from pgherd_instance.generations import history
 from pgherd_instance.jobs.copy import basebackup, copy_progress, new_data, space
 from pgherd_instance.postgres import connection, older_server, unproven_data
 from pgherd_instance.system import termination_log
@@ -30,6 +31,8 @@ from pgherd_instance.system.volume import VolumeLayout
 logger = logging.getLogger(__name__)
 
 MEBIBYTE = 1 << 20
+STANDBY = "env-standby"
+"""Name of the directory with the variables of the archive in ``spec.standby``."""
 
 
 @dataclass(frozen=True)
@@ -43,14 +46,7 @@ class Leader:
 
 def main(arguments: Sequence[str]) -> int:
     """Return 0 if the data directory was restored, else 1. Raises OlderServer."""
-    parser = argparse.ArgumentParser(prog="walg_restore.sh")
-    parser.add_argument("--datadir", type=Path, required=True)
-    parser.add_argument("--environment", type=Path, required=True, help="directory with the archive's variables")
-    parser.add_argument("--connstring", default="")
-    parser.add_argument("--threshold_megabytes", type=int, default=10240)
-    parser.add_argument("--threshold_backup_size_percentage", type=int, default=30)
-    parser.add_argument("--no_leader", type=int, default=0)
-    options, _ = parser.parse_known_args(arguments)
+    options = _parse(arguments)
     leader = query_leader(options.connstring) if options.connstring else None
     if leader is None and not options.no_leader:
         logger.info("not restoring from the archive: the leader is unreachable and no_leader is off")
@@ -103,11 +99,25 @@ def main(arguments: Sequence[str]) -> int:
                 fallback.restore(
                     archive, contents, target, (choice, target), directory, replace(how, before_fallback=hold.cover)
                 )
+                # Only the DCS can say that earlier data serves again. A standby's archive is its source's.
+                if unproven_data.awaited(VolumeLayout(options.datadir)) and options.environment.name != STANDBY:
+                    history.record_return(directory, switches.read(archive.stores))
                 VolumeLayout(options.datadir).from_archive.write_text("")
         new_data.complete(options.datadir)
     except ArchiveError as error:
         return _give_up(logging.WARNING, str(error), options.environment)
     return 0
+
+
+def _parse(arguments: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="walg_restore.sh")
+    parser.add_argument("--datadir", type=Path, required=True)
+    parser.add_argument("--environment", type=Path, required=True, help="directory with the archive's variables")
+    parser.add_argument("--connstring", default="")
+    parser.add_argument("--threshold_megabytes", type=int, default=10240)
+    parser.add_argument("--threshold_backup_size_percentage", type=int, default=30)
+    parser.add_argument("--no_leader", type=int, default=0)
+    return parser.parse_known_args(arguments)[0]
 
 
 def _other_data(choice: Choice, awaited: str) -> str:
@@ -121,7 +131,7 @@ def _other_data(choice: Choice, awaited: str) -> str:
 def _give_up(level: int, reason: str, variables: Path) -> int:
     """Return the exit status. A new standby's container exits next, and Kubernetes then reports the reason."""
     logger.log(level, "not restoring from the archive: %s", reason)
-    if variables.name == "env-standby":
+    if variables.name == STANDBY:
         termination_log.write(termination_log.one_line([f"cannot restore the archive of spec.standby: {reason}"]))
     return 1
 
