@@ -21,7 +21,7 @@ from pgarchive.stall import StallLimit
 from pgherd_instance.jobs import promotion_report
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.upgrade import finish
-from pgherd_instance.postgres import connection, passwords, replay, sessions
+from pgherd_instance.postgres import connection, passwords, replay, sessions, shared_segment
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.restarts import repeat_after_restart
 from pgherd_instance.system import supervision
@@ -54,6 +54,7 @@ def on_role_change(arguments: Sequence[str]) -> int:
     if is_promotion:
         _wait_for_primary(conninfo, layout.data)
         promotion_report.report(layout.data, connection.member_name(), conninfo)
+        shared_segment.complete(conninfo, layout.data)
     if finish.is_due(layout):
         finish.request_backup(layout)
         _begin("finish-upgrade")
