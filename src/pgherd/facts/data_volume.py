@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member
 from pgherd.facts.volume_kinds import DATA, VolumeKind
+from pgjobs import full_volume
 
 
 @dataclass(frozen=True)
@@ -30,3 +32,9 @@ def data_volume(member: Member | None, kind: VolumeKind = DATA) -> DataVolume | 
     if not isinstance(size, int) or not isinstance(used, int):
         return None
     return DataVolume(size, used, full if isinstance(full, str) else "", said.get("readOnly") is True)
+
+
+def volume_that_stops(instance: Instance, kind: VolumeKind) -> DataVolume | None:
+    """Return the volume if the member cannot start because it is full. The member's tag is outdated then."""
+    size = full_volume.size_in(f"{instance.trouble} {instance.start_failure}", kind.field)
+    return DataVolume(size, 100) if size is not None else None

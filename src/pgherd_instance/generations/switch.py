@@ -29,7 +29,9 @@ from pgherd_instance.generations import history, join, journal, previous, snapsh
 from pgherd_instance.generations.journal import Journal, Kind, Phase
 from pgherd_instance.postgres.data_directory import control
 from pgherd_instance.postgres.programs import InstanceLayout
+from pgherd_instance.system import no_space
 from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.wal_volume import WalVolume
 
 logger = logging.getLogger(__name__)
 
@@ -79,11 +81,13 @@ def resume(layout: InstanceLayout, dcs: Dcs, entry: Journal, steps: Steps) -> No
         try:
             checkpoint = _require_clean_stop(layout, dcs, entry)
             entry = journal.write(layout, replace(entry, phase=Phase.LINK, checkpoint=checkpoint))
-            with listening(partial(report_progress, layout, dcs)):
+            with listening(partial(report_progress, layout, dcs)), no_space.named(layout):
                 steps.complete(layout, entry)
             entry = journal.write(layout, entry.at(Phase.LINKED))
         except InstanceError as error:
-            reason = str(error)
+            # PostgreSQL's tools may fail to log why they fail.
+            reason = no_space.describe(layout, WalVolume.of_pod()) or str(error)
+            logger.error("%s", error)
     if entry.phase is Phase.LINKED:
         source, target = map(Generation, entry.identifiers, (int(entry.source), int(entry.target)))
         history.record_switch(SwitchKind(entry.kind), source, target, layout.data, entry.origin(layout))
@@ -105,8 +109,11 @@ def resume(layout: InstanceLayout, dcs: Dcs, entry: Journal, steps: Steps) -> No
     if entry.phase is Phase.RETURN and entry.kind in (Kind.IN_PLACE, Kind.LOGICAL):
         dcs.revoke_identifier(*entry.identifiers)
     dcs.pause(paused=False)
-    journal.write(layout, entry.at(Phase.FAILED, reason))
-    report_switch(layout, dcs, entry.operation, pgjobs.Phase.FAILED, reason)
+    try:
+        journal.write(layout, entry.at(Phase.FAILED, reason))
+    finally:
+        # The report needs no space on the volume.
+        report_switch(layout, dcs, entry.operation, pgjobs.Phase.FAILED, reason)
 
 
 def _give_up_unused_data(layout: InstanceLayout) -> None:

@@ -25,7 +25,8 @@ from pgherd_instance.postgres import extended_installation, older_server, postma
 from pgherd_instance.postgres.data_directory import delete_new_data
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.supervisor import certificates, contract_files, pause, stored_role
-from pgherd_instance.system import imports, patroni_version, reexec, user, volume_lock
+from pgherd_instance.system import imports, no_space, patroni_version, reexec, user, volume_lock
+from pgherd_instance.system.paths import Paths
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs.sort_order import OLD_LOCALES
 
@@ -108,6 +109,11 @@ def main(_: Sequence[str]) -> NoReturn:
     """
     patroni_version.require()
     paths = parse(os.environ).paths
+    with no_space.named(VolumeLayout(paths.data)):
+        _start(paths)
+
+
+def _start(paths: Paths) -> NoReturn:
     user.drop_root(paths)
     # PostgreSQL's tools need a user name, including those that resume an upgrade.
     user.ensure()

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.quantity import parse
-from pgherd.facts.data_volume import DataVolume, data_volume
+from pgherd.facts.data_volume import DataVolume, data_volume, volume_that_stops
 from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
 from pgherd.facts.volume_kinds import DATA, KINDS, WAL, VolumeKind
@@ -25,10 +25,10 @@ def disk_space_conditions(observed: Observed) -> Sequence[DerivedCondition]:
     """Return the DiskSpace condition; none if no member reports its usage."""
     said = {instance.name: data_volume(instance.member) for instance in observed.instances}
     volumes = {name: volume for name, volume in said.items() if volume is not None}
-    if not volumes:
+    filling = [sentence for one in KINDS for sentence in _filling(observed, one)]
+    if not volumes and not filling:
         return ()
     kind = ConditionType.DISK_SPACE
-    filling = [sentence for one in KINDS for sentence in _filling(observed, one)]
     leader = observed.leader
     if leader is not None and leader.name in volumes and volumes[leader.name].read_only:
         message = f"{leader.name} accepts no writes: {why_read_only(observed, leader)}"
@@ -40,7 +40,11 @@ def disk_space_conditions(observed: Observed) -> Sequence[DerivedCondition]:
 
 def _filling(observed: Observed, kind: VolumeKind) -> Iterator[str]:
     for instance in observed.instances:
-        if volume := data_volume(instance.member, kind):
+        if full := volume_that_stops(instance, kind):
+            shared = is_shared(observed, instance.name, full, kind)
+            fix = "free space on the disk that it shares with others" if shared else f"increase {kind.field}.size"
+            yield f"{instance.name} cannot start, because its {kind.noun} is full. To fix: {fix}"
+        elif volume := data_volume(instance.member, kind):
             shared = is_shared(observed, instance.name, volume, kind)
             if _is_filling(volume, shared=shared):
                 yield _sentence(instance.name, kind, volume, shared=shared)

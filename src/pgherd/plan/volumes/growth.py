@@ -15,7 +15,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from pgherd.api.quantity import parse
-from pgherd.facts.data_volume import data_volume
+from pgherd.facts.data_volume import data_volume, volume_that_stops
 from pgherd.facts.instances import Instance
 from pgherd.facts.volume_kinds import DATA, VolumeKind
 from pgherd.plan.cluster import Cluster
@@ -81,7 +81,7 @@ def space_needed(instance: Instance, size: int) -> float:
 
 def _used(instance: Instance, kind: VolumeKind, size: int) -> int:
     """Return the usage in percent; 0 unless the file system matches ``size`` GiB, allowing for its overhead."""
-    volume = data_volume(instance.member, kind)
+    volume = volume_that_stops(instance, kind) or data_volume(instance.member, kind)
     if volume is None or not 0.85 * size <= volume.size / 1024 <= LARGER * size:
         return 0
     return volume.used

@@ -9,6 +9,7 @@ import pytest
 
 from pgherd.errors import Fault
 from pgherd.plan.status.derive import derive_status, same
+from pgjobs import full_volume
 from tests.pgherd.plan.statuses import CHANGE, HEALTHY, NOW, THEN, account, conditions, summary, told
 from tests.pgherd.plan.worlds import (
     CRASHING,
@@ -213,6 +214,14 @@ def test_a_pooler_is_named_beside_unhealthy_members() -> None:
         "True MembersUnhealthy: acid-demo-1 is not healthy (container postgres: CrashLoopBackOff: back-off); "
         "connection pooler acid-demo-pooler: 0 of 2 pods are ready"
     )
+
+
+@pytest.mark.parametrize(("field", "noun"), [("spec.volume", "volume"), ("spec.walVolume", "WAL volume")])
+def test_a_volume_on_which_the_only_member_cannot_start(field: str, noun: str) -> None:
+    seen = conditions(CRASHING.but(ended=full_volume.message(field, 1000)))
+    fix = f"is full. To fix: increase {field}.size"
+    assert seen["DiskSpace"] == f"False Filling: acid-demo-0 cannot start, because its {noun} {fix}"
+    assert fix in seen["Ready"]
 
 
 def test_volumes_that_fill() -> None:

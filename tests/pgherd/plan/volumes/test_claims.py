@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
+from pgjobs import full_volume
 from tests.pgherd.plan.claims import claim
-from tests.pgherd.plan.worlds import LEADER, REPLICA, lines, plan
+from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, lines, plan
 
 
 def claims(size: str, *live: str, **around: Any) -> list[str]:
@@ -76,6 +77,17 @@ def test_the_volumes_of_all_members_grow_when_one_fills() -> None:
     assert growing("10Gi", "19Gi", "19Gi")[0].startswith("19Gi to 20Gi"), "not beyond the limit"
     assert growing("10Gi", "20Gi", "20Gi") == []
     assert growing("10Gi", "13Gi", "13Gi", used=79) == [], "what it grew to stays"
+
+
+def test_the_volume_of_a_member_that_cannot_start_on_it_grows_once() -> None:
+    def grown(live: str) -> list[str]:
+        member = CRASHING.but(ended=full_volume.message("spec.volume", 10_000))
+        spec = {"numberOfInstances": 1, "volume": {"size": "10Gi", "maxSize": "20Gi"}}
+        return lines(plan([member], spec=spec, extra=[claim("pgdata-acid-demo-0", live)]), "volumes")
+
+    (step,) = grown("10Gi")
+    assert step.startswith("grow from 10Gi to 13Gi")
+    assert grown("13Gi") == [], "the message is from before the resize"
 
 
 def test_a_new_members_volume_grows_to_that_of_the_others() -> None:
