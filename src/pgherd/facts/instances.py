@@ -112,6 +112,12 @@ class Instance:
         return self.exit_message if is_down and not self.trouble else ""
 
     @property
+    def fails_to_start(self) -> bool:
+        """True if its container keeps exiting, or its Patroni cannot start PostgreSQL. No report is to be expected."""
+        has_failed = self.member is not None and bool(self.member.start_failure)
+        return (has_failed or "CrashLoopBackOff" in self.trouble) and not (self.terminating or self.lost)
+
+    @property
     def reported_position(self) -> int | None:
         """The last byte of WAL according to its pod. It is a few seconds old, and remains when the member fails."""
         found = _POSITION.search(self.annotations.get(PATRONI_STATUS, ""))

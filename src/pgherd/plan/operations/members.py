@@ -36,8 +36,14 @@ def restart(cluster: Cluster, operation: PostgresOperation) -> Progress:
 
 
 def _begin_restart(cluster: Cluster, operation: PostgresOperation, instance: Instance) -> Progress:
-    unhealthy = [other.name for other in cluster.observed.instances if other is not instance and not other.is_healthy]
-    if unhealthy:
+    observed = cluster.observed
+    if instance.fails_to_start:
+        problem = f"{instance.name} has no server to restart ({state(observed, instance)})"
+        rebuild = "" if instance.is_leader else f", or run pgherd rebuild {observed.key.name} {instance.name}"
+        return failed(f"{problem}. It keeps trying to start. To fix: remove that cause{rebuild}")
+    unhealthy = [other.name for other in observed.instances if other is not instance and not other.is_healthy]
+    # Two unhealthy replicas would wait for each other.
+    if unhealthy and (instance.is_healthy or instance.is_leader or not instance.started_at):
         message = f"{instance.name} restarts when {', '.join(unhealthy)} is healthy"
         return running(message) if operation.status.steps else pending(message)
     if not instance.started_at:

@@ -83,10 +83,16 @@ def _largest(volume: Volume | WalVolume) -> int:
     return int(max(parse(volume.size), parse(volume.max_size or "0")))
 
 
-def _order(operation: PostgresOperation, instance: Instance, at_risk: Container[str]) -> tuple[bool, bool, bool, int]:
-    """Sort key. A member whose earlier move is incomplete goes first, because the others wait for it."""
+def _order(operation: PostgresOperation, instance: Instance, at_risk: Container[str]) -> tuple[int, ...]:
+    """Sort key. The others would wait for a member whose earlier move is incomplete, or that fails to start."""
     is_copying = operation.step(_move_of(instance)) is not None and not instance.is_healthy
-    return not is_copying, instance.name not in at_risk, instance.is_leader, instance.ordinal
+    return (
+        not is_copying,
+        instance.name not in at_risk,
+        instance.is_leader,
+        not instance.fails_to_start,
+        instance.ordinal,
+    )
 
 
 def _move_of(instance: Instance) -> str:

@@ -58,13 +58,10 @@ def why_not_move(cluster: Cluster) -> str:
     return _first_obstacle(cluster, Cause.MOVE, "upgrade")
 
 
-def awaited_keeper(cluster: Cluster) -> str:
-    """Return why a rollback must wait for a member that has not reported its previous data; otherwise empty."""
+def silent_keepers(cluster: Cluster) -> list[PreviousCopy]:
+    """Return the previous data that no member reports. Data that is known to exist comes first."""
     away = [kept for kept in in_the_way(cluster.observed) if kept.reporter is None and not kept.copy.diverged]
-    if (kept := min(away, key=lambda one: one.copy.rows is Rows.UNKNOWN, default=None)) is None:
-        return ""
-    keeps = "may keep" if kept.copy.rows is Rows.UNKNOWN else "keeps"
-    return f"{kept.member} {keeps} the previous data, but has not started. To fix: start that member"
+    return sorted(away, key=lambda one: one.copy.rows is Rows.UNKNOWN)
 
 
 def delete_previous_data(cluster: Cluster, operation: PostgresOperation) -> Iterator[Step]:

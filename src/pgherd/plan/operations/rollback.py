@@ -14,16 +14,18 @@ from functools import partial
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.previous_copies import Rows
 from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.diagnosis import state
 from pgherd.plan.operations.pod_job import (
     is_paused,
     is_silent,
     job_id,
     step_in,
 )
-from pgherd.plan.operations.previous_data import awaited_keeper, member_with_previous_data
+from pgherd.plan.operations.previous_data import member_with_previous_data, silent_keepers
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import TakeOver
 from pgherd.plan.operations.switch import Switch, await_members, continue_switch, identifier_of, name_data, origin
@@ -78,9 +80,7 @@ def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return failed("a standby cluster has the data of its source. To fix: promote it first")
     kept = member_with_previous_data(cluster)
     if kept is None or kept[1].spare == "true":
-        if awaited := awaited_keeper(cluster):
-            return pending(awaited)
-        return failed("no member keeps previous data; restore from the archive instead")
+        return _without_keeper(cluster)
     instance, previous = kept
     if arguments.get("identifier", previous.identifier) != previous.identifier:
         return failed("the previous data has been replaced since the request. To fix: check the cluster, and ask again")
@@ -90,7 +90,9 @@ def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if is_lossless and leader is None:
         return pending("a rollback without a loss needs a primary")
     # Without a leader, the member may be unhealthy only because it waits for data that was lost.
-    if not instance.is_healthy and leader is not None:
+    if leader is not None and instance.fails_to_start:
+        return _keeper_fails(cluster, instance, "keeps")
+    if leader is not None and not instance.is_healthy:
         return pending(f"{instance.name}, which keeps the previous data, is not healthy")
     if previous.catch_up:
         return pending(f"the previous data in {instance.name} is catching up with recent writes")
@@ -105,6 +107,24 @@ def _begin_rollback(cluster: Cluster, operation: PostgresOperation) -> Progress:
     step = OperationStep(name=ROLL_BACK, before=before)
     message = f"{instance.name} is rolling back to its previous data, PostgreSQL {previous.version}"
     return running(message, step, *_rollback_steps(cluster, operation, instance, step))
+
+
+def _without_keeper(cluster: Cluster) -> Progress:
+    """Wait for a member that may still report previous data. One that fails to start never will."""
+    failing = {one.name: one for one in cluster.observed.instances if one.fails_to_start}
+    kept = min(silent_keepers(cluster), key=lambda one: one.member in failing, default=None)
+    if kept is None:
+        return failed("no member keeps previous data; restore from the archive instead")
+    keeps = "may keep" if kept.copy.rows is Rows.UNKNOWN else "keeps"
+    if kept.member in failing:
+        return _keeper_fails(cluster, failing[kept.member], keeps)
+    return pending(f"{kept.member} {keeps} the previous data, but has not started. To fix: start that member")
+
+
+def _keeper_fails(cluster: Cluster, keeper: Instance, keeps: str) -> Progress:
+    problem = f"{keeper.name} {keeps} the previous data, but does not start ({state(cluster.observed, keeper)})"
+    restore = f"pgherd restore {cluster.observed.key.name} --at TIME"
+    return failed(f"{problem}. Nothing has changed. To fix: remove that cause and ask again, or run {restore}")
 
 
 def _is_lossless(operation: PostgresOperation) -> bool:

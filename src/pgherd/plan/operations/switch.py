@@ -36,6 +36,8 @@ from pgherd.plan.operations.pod_job import (
 )
 from pgherd.plan.operations.progress import Progress, failed, running
 from pgherd.plan.operations.steps import BeginSwitch, ExchangeData, NameData, TakeOver
+from pgherd.plan.previous_data.decision import Cause, Deletion
+from pgherd.plan.previous_data.guard import why_not_delete
 from pgherd.plan.steps import PatchDynamicConfiguration, Step
 from pgherd.plan.stranded import describe_stranded, lacks_backup
 from pgjobs import UPGRADE, Goal, Report, Request
@@ -369,5 +371,8 @@ def _describe_missing(cluster: Cluster, member: Instance) -> str:
         return f"{member.name} rejoins when {'its node is back' if member.lost else 'its pod has been replaced'}"
     if not _cannot_rejoin(member):
         return f"{member.name} is rejoining"
-    fix = f"pgherd rebuild {cluster.observed.key.name} {member.name}"
-    return f"{member.name} cannot rejoin: {state(cluster.observed, member)}. To fix damaged data: {fix}"
+    problem = f"{member.name} cannot rejoin: {state(cluster.observed, member)}"
+    # Without a container, a rebuild replaces the volume.
+    if not member.running and (kept := why_not_delete(cluster.observed, {member.name}, Deletion(Cause.REBUILD))):
+        return f"{problem}. Damaged data needs a new volume, but {kept}"
+    return f"{problem}. To fix damaged data: pgherd rebuild {cluster.observed.key.name} {member.name}"

@@ -69,18 +69,22 @@ def in_the_way(observed: Observed, *, of_volumes: bool = False) -> Iterator[Prev
 def _cure(observed: Observed, kept: PreviousCopy, command: str) -> str:
     """Return how the user can give up this copy.
 
-    A confirmation waits for a running switch, which in turn may wait for this very member.
+    A confirmation waits for a running switch, which in turn may wait for this very member. A member that fails to
+    start is not asked to.
     """
     switch = next((one for one in _unfinished(observed) if one.is_running and switches(one)), None)
     confirm = f"{_command(observed, kept, command)} --confirm"
+    may_start = not any(one.name == kept.member and one.fails_to_start for one in observed.instances)
+    if switch is None and kept.reporter:
+        return f"{confirm}, or --back"
     if switch is None:
-        return f"{confirm}, or --back" if kept.reporter else f"{confirm} gives it up. Or start that member"
+        return f"{confirm} gives it up{'. Or start that member' if may_start else ''}"
     if kept.reporter:
         return f"wait for {switch.metadata.name}, then run {confirm}"
     claims = (observed.claim_used_by(kept.member, kind) for kind in KINDS)
     objects = [f"pvc/{claim.metadata.name}" for claim in claims if claim is not None]
     objects += [f"pod/{one.name}" for one in observed.instances if one.name == kept.member]
-    return f"start that member, or give up its volume with kubectl delete {' '.join(objects)}"
+    return f"{'start that member, or ' if may_start else ''}give up its volume with kubectl delete {' '.join(objects)}"
 
 
 def _command(observed: Observed, kept: PreviousCopy, command: str) -> str:

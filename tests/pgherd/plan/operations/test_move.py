@@ -6,7 +6,7 @@ import json
 from typing import Any
 
 from tests.pgherd.plan.moves import claim
-from tests.pgherd.plan.worlds import LEADER, REPLICA, STARTING, One, lines, plan
+from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, STARTING, One, lines, plan
 from tests.support.kube.operation_objects import operation
 
 ZERO, ONE = "acid-demo-0", "acid-demo-1"
@@ -54,6 +54,11 @@ def test_nothing_is_deleted_while_another_member_is_unhealthy() -> None:
     assert steps([LEADER, copying], *moved, status=BEGUN) == [
         write("Running", f"{ONE} is still copying data or catching up")
     ]
+
+
+def test_a_replica_that_fails_to_start_moves_before_those_that_would_wait_for_it() -> None:
+    old = [claim(ZERO, "5Gi", "slow"), claim(ONE, "5Gi", "slow"), claim("acid-demo-2", "5Gi", "slow")]
+    assert f"delete PersistentVolumeClaim/pgdata-acid-demo-2 {ASKED}" in steps([LEADER, REPLICA, CRASHING], *old)
 
 
 def test_the_second_copy_stays_while_the_first_pod_is_recreated() -> None:

@@ -144,6 +144,17 @@ def test_a_restart_waits_for_the_others_to_be_healthy() -> None:
     ]
 
 
+def test_a_restart_does_not_wait_for_the_start_time_of_a_member_that_fails_to_start() -> None:
+    (result,) = told([LEADER, CRASHING], operation("Restart", member=ONE))
+    assert "Failed" in result
+    assert f"To fix: remove that cause, or run pgherd rebuild acid-demo {ONE}" in result
+
+
+def test_unhealthy_replicas_do_not_hold_back_each_other_s_restart() -> None:
+    stuck = REPLICA.but(tags={"waits_for_copy": "there is no space"})
+    assert told([LEADER, stuck, stuck], operation("Restart", member=ONE))[-1].startswith("restart PostgreSQL")
+
+
 def test_a_reload_runs_before_it_is_recorded() -> None:
     assert told([LEADER, REPLICA], operation("Reload", member=ZERO)) == [
         f"reload {ZERO} (requested by PostgresOperation wish)",

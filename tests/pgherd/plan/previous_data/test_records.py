@@ -105,7 +105,26 @@ def test_a_replica_that_crashes_since_the_switch_gets_a_new_volume() -> None:
     mark, rebuild = MARK | {"since": "2026-03-02T11:00:00Z"}, operation("Rebuild", member=ONE)
     deletion = f"delete PersistentVolumeClaim/pgdata-{ONE} (requested by PostgresOperation wish)"
     assert deletion in lines(planned([LEADER, CRASHING], mark | {"of_replica": True}, rebuild))
-    assert GIVE_UP in outcome(planned([LEADER, CRASHING], mark, rebuild))
+    assert outcome(planned([LEADER, CRASHING], mark, rebuild)).endswith("restore acid-demo --confirm gives it up)")
+
+
+def test_a_switch_names_no_rebuild_that_would_wait_for_the_crashing_member() -> None:
+    before = {"member": ZERO, "version": "18", "identifier": CURRENT, "replaces": OLD}
+    status = RUNNING | {"stage": "Rejoining", "steps": [{"name": "the former data lead", "before": before}]}
+    mark, rollback = MARK | {"since": "2026-03-02T11:59:45Z"}, operation("Revert", status=status)
+    fix = f"To fix: give up its volume with kubectl delete pvc/pgdata-{ONE} pod/{ONE}"
+    assert fix in outcome(planned([LEADER, CRASHING], mark, rollback))
+    assert f"pgherd rebuild acid-demo {ONE}" in outcome(
+        planned([LEADER, CRASHING], mark | {"of_replica": True}, rollback)
+    )
+
+
+@pytest.mark.parametrize("keeper", [CRASHING, keeps(CRASHING)], ids=["silent", "reported"])
+def test_a_rollback_does_not_wait_for_a_member_that_fails_to_start(keeper: One) -> None:
+    result = outcome(planned([LEADER, keeper.but(ended="its data is damaged")], UNIQUE, operation("Revert")))
+    assert f"Failed on PostgresOperation/wish ({ONE} keeps the previous data, but does not start" in result
+    assert "its data is damaged" in result
+    assert "pgherd restore acid-demo --at TIME" in result
 
 
 def test_a_rollback_waits_for_the_pod() -> None:
