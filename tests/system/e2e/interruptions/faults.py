@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 
@@ -23,6 +24,7 @@ class Fault:
     """``applies`` selects its cells. If it ``must_show``, the status has to report a problem while it lasts.
 
     ``outcomes`` says by stage if the operation has to take effect, or must not. In other stages, both are correct.
+    With a ``volume_size``, the volumes have that size, which the platform enforces.
     """
 
     name: str
@@ -32,20 +34,22 @@ class Fault:
     lasts: bool = False
     outcomes: Mapping[str, bool] = field(default_factory=dict)
     prepare: Callable[[Scene], object] = lambda _scene: None
+    volume_size: str = ""
 
 
 @contextlib.contextmanager
 def _lose_volume(scene: Scene) -> Iterator[None]:
-    """The member that last accepted writes dies, and returns empty under the same name.
+    """The member that is held, or else the one that last accepted writes, dies, and returns empty under the same name.
 
-    A place that has a commit also has the earlier ones, so only the rows after the newest are destroyed.
+    A place that has a commit also has the earlier ones, so only the primary's rows after the newest are destroyed.
     """
-    lost = scene.writer.writes[-1].member
+    primary = scene.writer.writes[-1].member
+    lost = scene.held or primary
     with losing_volume(scene.place, lost):
         newest = newest_on_volumes(scene.place, scene.clusters, lost)
         newest["the archive"] = newest_row(scene.archived_wal())
         acknowledged = [write.row for write in scene.writer.writes.copy()]
-        scene.destroyed = {row for row in acknowledged if row > max(newest.values())}
+        scene.destroyed = {row for row in acknowledged if row > max(newest.values()) and lost == primary}
         scene.newest = newest
         scene.note(f"{lost} loses its volume after row {max(acknowledged)}; the newest rows elsewhere: {newest}")
     yield
@@ -71,6 +75,18 @@ def _keep_away(scene: Scene, member: str) -> Iterator[None]:
         scene.note(f"{member} stays away")
         scene.place.kill_pod(member)
         yield
+
+
+@contextlib.contextmanager
+def _fill_volume(scene: Scene) -> Iterator[None]:
+    """The primary's volume stays full. The repair lets the volumes grow, as the manual says."""
+    scene.full = scene.writer.writes[-1].member
+    volume = scene.place.volume(scene.full)
+    with (volume / "filled-by-a-test").open("wb") as file:
+        space = os.statvfs(volume)
+        os.posix_fallocate(file.fileno(), 0, space.f_bavail * space.f_frsize)
+    yield
+    scene.run("set", NAME, "volume.maxSize=2Gi")
 
 
 @contextlib.contextmanager
@@ -178,5 +194,11 @@ DEMOTED = Fault(
     outcomes={PREPARING: False},
     prepare=Scene.add_standby,
 )
+FULL_VOLUME = Fault(
+    "full-volume",
+    _fill_volume,
+    lambda operation, phase: operation.name == "upgrade" and phase.journal in ("stop", "link"),
+    volume_size="1Gi",
+)
 FAULTS = [LOST_VOLUME, REPLICA_AWAY, PRIMARY_AWAY, OPERATOR_STOPPED, REVERTED, CANCELLED, BROKEN_STREAM]
-FAULTS += [COMMAND_KILLED, DEMOTED]
+FAULTS += [COMMAND_KILLED, DEMOTED, FULL_VOLUME]

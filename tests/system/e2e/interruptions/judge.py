@@ -58,7 +58,9 @@ SERVER_VERSION = "SELECT (current_setting('server_version_num')::int / 10000)::t
 def judge(cell: Cell, cleanup: contextlib.ExitStack, *, release: str = "", production: bool = False) -> Scene:
     """Raise one of :mod:`.verdicts` if the cell breaks an invariant. ``cleanup`` ends the servers."""
     fields = merged(cell.operation.fields, cell.phase.fields(release))
-    scene = new_scene(cleanup, fields, release=release, production=production)
+    if size := cell.fault.volume_size:
+        fields = merged(fields, {"volume": {"size": size, "maxSize": size}})
+    scene = new_scene(cleanup, fields, release=release, production=production, limited=bool(size))
     with _with_evidence(scene):
         _prepare(scene, cell)
         observer, before = Observer(scene), _preparations(scene)
@@ -112,12 +114,21 @@ def _live_with_fault(observer: Observer, cell: Cell) -> None:
     scene, end = observer.scene, time.time() + FAULT_LASTS
     if cell.fault.must_show:
         observer.wait_for_complaint()
+    if scene.full:
+        observer.watch(lambda: _names_full_volume(scene), "the status names the full volume", FalseStatus)
     if scene.away and cell.phase.stage:
         observer.wait_for_writes()
     if scene.away and cell.phase.stage == REJOINING:
         _check_rejoining(observer)
     if cell.fault.lasts or not cell.phase.stage:
         observer.watch(lambda: time.time() > end, "the fault has lasted")
+
+
+def _names_full_volume(scene: Scene) -> bool:
+    """True if ``DiskSpace`` names the member, and a message names the field."""
+    space = scene.cluster.condition("DiskSpace")
+    is_named = space.get("status") == "False" and scene.full in space["message"]
+    return is_named and any("spec.volume.size" in message for message in _messages(scene))
 
 
 def _check_rejoining(observer: Observer) -> None:

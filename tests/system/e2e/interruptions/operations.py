@@ -15,7 +15,9 @@ from tests.support.platform.platforms import eventually
 from tests.system.e2e.interruptions.phases import (
     BEFORE,
     COPYING,
+    IN_A_REPLICA,
     JOB_AT_WORK,
+    KEEPER_EXCHANGES,
     LAST_MEMBER,
     ONE_COPY,
     PREPARING,
@@ -121,6 +123,20 @@ def _roll_back_upgrade(scene: Scene) -> None:
     scene.start("upgrade", NAME, "--back")
 
 
+def _fail_over_repeatedly(scene: Scene) -> None:
+    """Three timelines begin. The application writes too little to complete a WAL segment in between."""
+
+    def timeline() -> int:
+        return int(scene.cluster.ask("SELECT pg_walfile_name(pg_current_wal_lsn())")[:8], 16)
+
+    for _ in range(3):
+        scene.wait_sound()
+        before, primary = eventually(timeline, "a primary answers"), scene.cluster.primary()
+        scene.note(f"{primary} is killed on timeline {before}")
+        scene.place.kill_pod(primary)
+        eventually(lambda before=before: timeline() > before, "a new timeline begins")
+
+
 def _hibernate(scene: Scene) -> None:
     scene.run("hibernate", NAME)
 
@@ -162,6 +178,8 @@ JOURNAL_LEFT_OUT = {
 HAND_OVER, MEMBERS_FOLLOW = step(leadership.HAND_OVER), step(switch.MEMBERS)
 OLD = {"postgresql": {"version": "17"}}
 OLD_AND_LOGICAL = {"postgresql": {"version": "17", "parameters": {"wal_level": "logical"}}}
+REPLICAS_FROM_ARCHIVE = {"env": [{"name": "WALE_BACKUP_THRESHOLD_PERCENTAGE", "value": "1000"}]}
+"""A new replica restores the archive, as in a large database."""
 SOURCE_EDITED = when("source-edited", lambda scene: _has_standby(scene.cluster))
 STANDBY_EDITED = when("standby-edited", lambda scene: not _has_standby(scene.standby))
 
@@ -182,6 +200,7 @@ ANY_UPGRADE = [
 UPGRADE = [*ANY_UPGRADE, *in_stage(REJOINING, ONE_COPY)]
 LOGICAL_UPGRADE = [*ANY_UPGRADE, *in_stage(PREPARING, step(cutover.COPIES))]
 ROLLBACK = [*in_stage(SWITCHING, step(rollback.ROLL_BACK)), *in_stage(REJOINING, MEMBERS_FOLLOW)]
+UPGRADE_ROLLBACK = [*ROLLBACK, *in_stage(SWITCHING, KEEPER_EXCHANGES)]
 LOGICAL_ROLLBACK = [*ROLLBACK, *in_stage(SWITCHING, *JOURNAL), *in_stage(REJOINING, FINISH)]
 _replacing = partial(Operation, is_done=_has_other_data)
 
@@ -197,7 +216,7 @@ OPERATIONS = [
         "Revert",
         prepare=_completed(_restore),
     ),
-    _replacing("upgrade-rollback", _roll_back_upgrade, ROLLBACK, "Revert", OLD, _completed(_upgrade)),
+    _replacing("upgrade-rollback", _roll_back_upgrade, UPGRADE_ROLLBACK, "Revert", OLD, _completed(_upgrade)),
     _replacing(
         "logical-rollback",
         _command("upgrade", NAME, "--back"),
@@ -207,6 +226,7 @@ OPERATIONS = [
         _completed(_upgrade_logically),
     ),
     Operation("switchover", _command("switchover", NAME), [BEFORE, HAND_OVER], "Switchover"),
+    Operation("after-failovers", _nothing, [IN_A_REPLICA], fields=REPLICAS_FROM_ARCHIVE, prepare=_fail_over_repeatedly),
     Operation("restart", _command("restart", NAME), [step("restart *")], "Restart"),
     Operation(
         "rebuild", lambda scene: scene.start("rebuild", NAME, scene.synchronous), [step(rebuild.COPY)], "Rebuild"

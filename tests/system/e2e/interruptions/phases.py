@@ -125,6 +125,17 @@ BEFORE = Phase("before", _before)
 """The fault comes first, so the operation begins on a system that has it."""
 
 
+@contextlib.contextmanager
+def _in_a_replica(scene: Scene, begin: Callable[[], None]) -> Iterator[None]:
+    begin()
+    scene.held = scene.synchronous
+    yield
+
+
+IN_A_REPLICA = Phase("in-a-replica", _in_a_replica)
+"""The fault meets the synchronous replica instead of the primary."""
+
+
 def journal(phase: str) -> Phase:
     """Return a phase of the primary's journal. Some last for microseconds, so the pod suspends itself."""
 
@@ -145,6 +156,27 @@ def journal(phase: str) -> Phase:
         (volume / "hold-journal").unlink(missing_ok=True)
 
     return Phase(f"journal-{phase}", hold, journal=phase, fields=fields)
+
+
+@contextlib.contextmanager
+def _keeper_exchanges(scene: Scene, begin: Callable[[], None]) -> Iterator[None]:
+    """The member that kept the previous data has swapped it in, and has not started it."""
+    volumes = {member: scene.place.volume(member) for member in scene.cluster.pods()}
+
+    def held() -> str:
+        return next((member for member, volume in volumes.items() if (volume / "journal-held").exists()), "")
+
+    for volume in volumes.values():
+        (volume / "hold-journal").write_text("exchange")
+    begin()
+    with suspended(scene, list, held):
+        scene.held = held()
+        yield
+    for volume in volumes.values():
+        (volume / "hold-journal").unlink(missing_ok=True)
+
+
+KEEPER_EXCHANGES = Phase("keeper-exchanges", _keeper_exchanges, fields=journal("exchange").fields)
 
 
 @contextlib.contextmanager

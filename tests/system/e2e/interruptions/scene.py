@@ -41,8 +41,12 @@ class Scene:
     """The first cluster's ``spec`` before the operation."""
     synchronous: str = ""
     """The synchronous replica before the operation."""
+    held: str = ""
+    """The member that is in the phase, if that need not be the primary."""
     away: str = ""
     """The member that the fault keeps away."""
+    full: str = ""
+    """The member whose volume the fault has filled."""
     data: int = 0
     """The system identifier before the operation."""
     earlier: Set[str] = frozenset()
@@ -130,13 +134,16 @@ class Scene:
         self.clusters.append(Cluster(self.place.api, STANDBY))
 
 
-def new_scene(cleanup: contextlib.ExitStack, fields: Mapping[str, Any], *, release: str, production: bool) -> Scene:
+def new_scene(
+    cleanup: contextlib.ExitStack, fields: Mapping[str, Any], *, release: str, production: bool, limited: bool = False
+) -> Scene:
     """Start the cluster of ``pgherd create``, or the production example, with these fields in its ``spec``.
 
+    ``limited`` enforces the sizes of claims.
     The platform does not watch :mod:`tests.support.safety.invariants`, which a lost volume breaks by itself.
     """
     has_bucket = production or ON_KUBERNETES
-    place = cleanup.enter_context(_platform(release, has_bucket=has_bucket))
+    place = cleanup.enter_context(_platform(release, has_bucket=has_bucket, limited=limited))
     place.operator.start()
     manifest = yaml.safe_load(pgherd(place, "create", NAME, "--dry-run").stdout)
     # The platform deletes the cluster with its namespace.
@@ -158,9 +165,9 @@ def new_scene(cleanup: contextlib.ExitStack, fields: Mapping[str, Any], *, relea
     return made
 
 
-def _platform(release: str, *, has_bucket: bool) -> contextlib.AbstractContextManager[Platform]:
+def _platform(release: str, *, has_bucket: bool, limited: bool) -> contextlib.AbstractContextManager[Platform]:
     if ON_KUBERNETES:
         assert not release, "only localkube runs a release"
         return kubernetes_platform.platform({})
     folder = {} if has_bucket else {"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}
-    return localkube_platform.platform(folder, release=release)
+    return localkube_platform.platform(folder, release=release, limited=limited)

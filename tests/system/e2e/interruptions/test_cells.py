@@ -8,7 +8,6 @@ from fnmatch import fnmatchcase
 
 import pytest
 
-from tests.support.suite.tiers import long_cases
 from tests.system.e2e.interruptions.cells import CELLS, EMPTIED_PRIMARY, GUARANTEED, IN_CI
 from tests.system.e2e.interruptions.judge import judge
 
@@ -19,8 +18,13 @@ RELEASE = os.environ.get("PGHERD_RELEASE", "")
 SELECTED = [name for name in CELLS if any(fnmatchcase(name, one) for one in PATTERNS)]
 
 
+def case(name: str) -> object:
+    needs = [pytest.mark.needs("full-volumes")] if CELLS[name].fault.volume_size else []
+    return name if name in IN_CI else pytest.param(name, marks=[pytest.mark.long, *needs])
+
+
 @pytest.mark.needs("folders")
-@pytest.mark.parametrize("name", [name if name in IN_CI else long_cases(name)[0] for name in SELECTED])
+@pytest.mark.parametrize("name", [case(name) for name in SELECTED])
 def test_cell(name: str, cleanup: ExitStack) -> None:
     judge(CELLS[name], cleanup, release=RELEASE)
 
