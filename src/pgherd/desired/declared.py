@@ -13,11 +13,11 @@ from pgjobs.declared import Declared
 
 def declared_objects(ctx: Context, resource: PostgresqlResource | None) -> Declared:
     """``resource`` has the list of tenants in its status."""
-    moved = ctx.moved_slot
-    slots = dict.fromkeys(moved.kept, f"delete the standby cluster {moved.kept_for}") | {
+    slots = {
         slot.name: f"remove {slot.path}" if slot.is_stream else f"remove {slot.name} from spec.patroni.slots"
         for slot in desired_slots(ctx.postgresql)
     }
+    slots |= dict.fromkeys(ctx.moved_slot.kept, f"delete the standby cluster {ctx.moved_slot.kept_for}")
     extensions: dict[str, dict[str, str]] = {}
     for database, schemas in desired_schemas(ctx).items():
         fields = {

@@ -12,11 +12,13 @@ from pgdiagnosis.dangers.sequences import on_sequences
 from pgherd.client.objects import Object, at_path
 from pgherd.client.queries import json_values
 from pgherd.client.session import Session
-from pgherd.client.views.members import Members
+from pgherd.client.views.members import Members, dynamic_configuration
 from pgherd.desired.streams.replication import slot_name
 from pgherd.errors import Forbidden
+from pgherd.facts.unknown import Unknown
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
+from pgjobs.writer import record_in
 
 PAGES_AT_ONCE = 20
 """Pages of sequences for one run of psql. DROP DATABASE fails if a session stays for five seconds."""
@@ -66,13 +68,18 @@ async def _owners(session: Session, resource: Object) -> slots.Owners:
     except Forbidden as refusal:
         session.unread.add("standby clusters that may use a slot", refusal)
         neighbors = []
-    declared = frozenset(at_path(resource, ".spec.patroni.slots") or ())
     standbys: dict[str, str] = {}
     for other in neighbors:
-        standby = at_path(other, ".spec.standby") or {}
-        if standby.get("standby_host", "").partition(".")[0] == resource["metadata"]["name"]:
-            # After a switch between clusters, the slot is still declared in the manifest of the previous source.
-            moved = set(at_path(other, ".spec.patroni.slots") or ()) - declared
-            named = standby.get("standby_primary_slot_name")
-            standbys |= dict.fromkeys([named] if named else moved, other["metadata"]["name"])
-    return slots.Owners(declared, streams, standbys)
+        name, standby = other["metadata"]["name"], at_path(other, ".spec.standby") or {}
+        if standby.get("standby_host", "").partition(".")[0] != resource["metadata"]["name"]:
+            continue
+        if slot := standby.get("standby_primary_slot_name") or await _moved_slot(session, name):
+            standbys[slot] = name
+    return slots.Owners(frozenset(at_path(resource, ".spec.patroni.slots") or ()), streams, standbys)
+
+
+async def _moved_slot(session: Session, standby: str) -> str:
+    """Return the slot that a switch between clusters has given this standby. No manifest names it."""
+    stored = await dynamic_configuration(session, standby)
+    record = None if isinstance(stored, Unknown) else record_in(stored)
+    return record.slot if record is not None else ""
