@@ -7,12 +7,23 @@ from datetime import UTC, datetime
 import msgspec
 
 from pgherd.facts.members import Member, MemberRole
-from pgjobs.replication import TAG, Fault, Mode, Report, Stage
+from pgjobs.replication import TAG, Cause, Fault, Mode, Report, Stage
 
 
 def replication_report(member: Member | None) -> Report | None:
     """Return the member's report, or None if it has none. A report from before a change of its role proves nothing."""
-    if member is None or not member.is_healthy or TAG not in member.tags:
+    return _report(member) if member is not None and member.is_healthy else None
+
+
+def fault_of_new_copy(member: Member) -> Fault | None:
+    """Return what keeps an unproven member from catching up. Lagging without a stream is normal for a new copy."""
+    report = _report(member)
+    fault = report.fault if report else None
+    return fault if fault and fault.cause not in (Cause.BEHIND, Cause.NO_STREAM) else None
+
+
+def _report(member: Member) -> Report | None:
+    if TAG not in member.tags:
         return None
     try:
         report = msgspec.convert(member.tags[TAG], Report)

@@ -11,6 +11,8 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import HEALTHY_STATES
 from pgherd.facts.observed import Observed
 from pgherd.facts.pods import Pod
+from pgherd.facts.replication_reports import fault_of_new_copy
+from pgherd.plan.replication_faults import explain
 
 PROMOTED_WITHIN = timedelta(seconds=30)
 """Time for which a restarted server may run as a replica before Patroni promotes it."""
@@ -36,6 +38,8 @@ def state(observed: Observed, instance: Instance) -> str:
     if instance.member.is_healthy and (doubt := _doubt(instance)):
         return doubt
     if instance.member.is_unproven and instance.member.state in HEALTHY_STATES:
+        if fault := fault_of_new_copy(instance.member):
+            return explain(observed.key.name, instance.member, fault, complete_until=0)
         return _doubt(instance) or "its new copy of the data has not caught up yet"
     copying = "copying its data" if instance.member.copying else ""
     return instance.member.waits_for_copy or copying or instance.member.state or "starting"

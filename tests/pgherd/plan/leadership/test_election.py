@@ -167,3 +167,12 @@ def test_a_member_that_is_not_ready_keeps_no_other_from_starting():
 def test_an_unproven_replica_is_unhealthy():
     members = (LEADER, replace(REPLICA, tags={"unproven": True}))
     assert "(its new copy of the data has not caught up yet)" in conditions(*members)["Degraded"]
+
+
+def test_an_unproven_replica_names_what_keeps_it_from_catching_up():
+    def degraded(cause):
+        report = {"mode": "stream", "fault": {"stage": "receive", "cause": cause, "since": 0}}
+        return conditions(LEADER, replace(REPLICA, tags={"unproven": True, "replication": report}))["Degraded"]
+
+    assert "the WAL that it needs is gone. To fix: pgherd rebuild acid-demo acid-demo-1" in degraded("WAL missing")
+    assert "(its new copy of the data has not caught up yet)" in degraded("no stream")
