@@ -29,8 +29,6 @@ HIBERNATE, ZERO, PROMOTE, WAKE = "hibernate", "zero", "promote", "wake"
 UNTIL_EFFECT = 90.0
 """Seconds that a patient user waits for a step. Some have no effect, such as a promotion beside a running source."""
 READS_STATUS_EVERY = 15.0
-REPLACED = "was promoted"
-"""The status of a source that does not start has these words."""
 
 
 class Step(NamedTuple):
@@ -47,14 +45,15 @@ class Step(NamedTuple):
 def order_of(seed: int) -> list[Step]:
     """Return the steps. Six consecutive seeds give all orders of the two stops and the promotion.
 
-    At least one stop is the source's, and the wake comes at some time after it.
+    At least one stop is the source's. The wake starts the cluster of either stop, at some time after that stop.
     """
     chance = random.Random(seed)
     actions = list(list(itertools.permutations((HIBERNATE, ZERO, PROMOTE)))[seed % 6])
     hibernated, emptied = chance.choice(((SOURCE, STANDBY), (STANDBY, SOURCE), (SOURCE, SOURCE)))
-    clusters = {HIBERNATE: hibernated, ZERO: emptied, PROMOTE: STANDBY, WAKE: SOURCE}
-    first_stop = [clusters[action] for action in actions].index(SOURCE)
-    actions.insert(chance.randint(first_stop + 1, len(actions)), WAKE)
+    clusters = {HIBERNATE: hibernated, ZERO: emptied, PROMOTE: STANDBY}
+    undone = chance.choice((HIBERNATE, ZERO))
+    clusters[WAKE] = clusters[undone]
+    actions.insert(chance.randint(actions.index(undone) + 1, len(actions)), WAKE)
     return [Step(one, clusters[one], chance.choice((0, chance.uniform(1, 20), UNTIL_EFFECT))) for one in actions]
 
 
@@ -101,7 +100,7 @@ class User:
         cluster = self._clusters[step.cluster]
         if step.action == WAKE:
             self._start(cluster)
-            self._watch(lambda: self._writes(cluster) or REPLACED in _status(cluster), step.patience)
+            self._watch(lambda: _is_ready(cluster) or _is_replaced(cluster), step.patience)
         elif step.action == PROMOTE:
             self._run(cluster, "promote")
             self._watch(lambda: self._writes(cluster), step.patience)
@@ -133,7 +132,7 @@ class User:
 
         def is_decided() -> bool:
             if not source.pods():
-                return REPLACED in _status(source)
+                return _is_replaced(source)
             return source.settled() and source.condition("Replicating").get("status") == "True"
 
         assert self._watch(is_decided, PATIENCE), f"{SOURCE} neither follows {STANDBY} nor says why it is stopped"
@@ -196,6 +195,14 @@ class User:
             if self._seen.get(name) != (line := f"{name} ({state}): {_status(cluster)}"):
                 self._seen[name] = line
                 self._scene.note(line)
+
+
+def _is_ready(cluster: Cluster) -> bool:
+    return cluster.condition("Ready").get("status") == "True"
+
+
+def _is_replaced(cluster: Cluster) -> bool:
+    return f"{STANDBY} was promoted" in cluster.condition("Progressing").get("message", "")
 
 
 def _status(cluster: Cluster) -> str:
