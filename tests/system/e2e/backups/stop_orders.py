@@ -106,6 +106,8 @@ class User:
             self._watch(lambda: self._writes(cluster), step.patience)
         else:
             self._run(cluster, *(("hibernate",) if step.action == HIBERNATE else ("scale", "0")))
+            spec = cluster.resource["spec"]
+            assert spec.get("hibernated") if step.action == HIBERNATE else not spec["numberOfInstances"], "no stop"
             self._watch(lambda: not cluster.pods(), step.patience)
 
     def finish_takeover(self) -> None:

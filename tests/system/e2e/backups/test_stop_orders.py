@@ -6,18 +6,28 @@ import os
 
 import pytest
 
-from tests.support.platform.platforms import platform
+from tests.support.host.releases import VERSION_0_4
+from tests.support.platform.platforms import ON_KUBERNETES, platform
 from tests.system.e2e.backups.stop_orders import judge, order_of
+from tests.system.e2e.interruptions.verdicts import TwoWriters
 
-SEEDS = [int(seed) for seed in os.environ.get("PGHERD_ORDERS", "12 31 20 9 4 11").split()]
-"""Each has another order. Together they stop both clusters in both ways, and wake before and after the promotion."""
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
+
+SEEDS = [int(seed) for seed in os.environ.get("PGHERD_ORDERS", "18 91 8 9 10 65").split()]
+"""Each has another order. They stop both clusters in both ways, and start them before and after the promotion."""
 
 
-@pytest.mark.cluster
-@pytest.mark.long
-@pytest.mark.timeout(1800)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_the_standby_takes_over_with_every_row(seed: int) -> None:
     with platform() as place:
         place.operator.start()
         judge(place, order_of(seed))
+
+
+@pytest.mark.skipif(ON_KUBERNETES, reason="only localkube runs a release")
+def test_the_judge_finds_the_second_writer_of_0_4_0() -> None:
+    """That version starts a source beside its promoted standby."""
+    with platform(release=VERSION_0_4) as place:
+        place.operator.start()
+        with pytest.raises(TwoWriters):
+            judge(place, order_of(9))
