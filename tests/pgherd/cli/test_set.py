@@ -88,6 +88,17 @@ async def test_a_status_change_since_the_forecast_is_ignored(server: Server) -> 
     assert (await server.kube.get(CLUSTER))["spec"]["numberOfInstances"] == 3
 
 
+async def test_the_stop_of_a_source_since_the_forecast_is_ignored(server: Server) -> None:
+    seen = await server.kube.get(CLUSTER)
+    await server.kube.patch(CLUSTER, {"metadata": {"annotations": {"pgherd.io/source-hibernated-at": "83886120"}}})
+    await send(server.kube, CLUSTER, {"spec": {"hibernated": True}}, seen)
+    await server.kube.patch(CLUSTER, {"spec": {"hibernated": None}})
+    seen = await server.kube.get(CLUSTER)
+    await server.kube.patch(CLUSTER, {"metadata": {"annotations": {"pgherd.io/check": "skip"}}})
+    with pytest.raises(PgherdError, match="changed meanwhile"):
+        await send(server.kube, CLUSTER, {"spec": {"hibernated": True}}, seen)
+
+
 async def test_a_refusal_that_is_not_about_the_version_is_reported_and_not_retried(
     server: Server, cluster: Cluster
 ) -> None:

@@ -15,7 +15,7 @@ from pgherd.kube import views
 from pgherd.kube.call import Call
 from pgherd.kube.client import NO_VERSION, Kube
 from pgherd.kube.resources import Ref, resource_of
-from pgjobs.keys import CHECK_RESULT, REFUSALS, ROLLOUT_SLOT
+from pgjobs.keys import CHECK_RESULT, REFUSALS, ROLLOUT_SLOT, SOURCE_HIBERNATED_AT
 
 MANAGER = "pgherd-cli"
 CHANGED_MEANWHILE = "changed meanwhile. Run the command again to preview the current state"
@@ -211,6 +211,12 @@ async def present_version(kube: Kube, ref: Ref[Any], seen: Mapping[str, Any]) ->
     manifest has changed or the object was recreated.
     """
     present = (await kube.get(ref.resource.whole().at(ref.namespace, ref.name)))["metadata"]
-    if any(present.get(key) != seen["metadata"].get(key) for key in ("uid", "generation", "annotations")):
+    if _edition(present) != _edition(seen["metadata"]):
         raise PgherdError(f"{ref} {CHANGED_MEANWHILE}")
     return str(present["resourceVersion"])
+
+
+def _edition(metadata: Mapping[str, Any]) -> tuple[object, ...]:
+    """Return what changes with the manifest. The position of a stopped source is news about another cluster."""
+    annotations = {**(metadata.get("annotations") or {}), SOURCE_HIBERNATED_AT: None}
+    return metadata.get("uid"), metadata.get("generation"), annotations
