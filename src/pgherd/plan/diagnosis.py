@@ -76,8 +76,11 @@ def why_missing(observed: Observed) -> str:
 
 def why_no_leader(observed: Observed, desired: int | None, now: datetime) -> str:
     """Explain a missing leader when no member has reported an error."""
-    if desired == len(observed.instances) == 1 and _is_restarting(observed.instances[0], now):
-        return "the only member is restarting"
+    if len(observed.instances) == 1 and _is_restarting(observed.instances[0], now):
+        if desired == 1:
+            return "the only member is restarting"
+        if observed.volumes.first_to_start().is_newest:
+            return "the last leader is starting"
     return (
         "Patroni has found no member that it can promote. If this persists, pgherd failover "
         f"{observed.key.name} --to MEMBER shows what would be lost and then promotes that member"

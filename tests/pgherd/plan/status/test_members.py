@@ -10,6 +10,7 @@ import pytest
 from pgherd.errors import Fault
 from pgherd.plan.status.derive import derive_status, same
 from pgjobs import full_volume
+from tests.pgherd.plan.claims import claim
 from tests.pgherd.plan.statuses import CHANGE, HEALTHY, NOW, THEN, account, conditions, summary, told
 from tests.pgherd.plan.worlds import (
     CRASHING,
@@ -64,6 +65,14 @@ def test_no_failover_is_suggested_while_the_only_member_restarts() -> None:
     for member in (restarted.but(state="stopped"), restarted.but(state="starting"), restarted):
         assert conditions(member)["Ready"] == "False NoPrimary: no member accepts writes; the only member is restarting"
     assert "pgherd failover" in conditions(REPLICA.but(state="running"))["Ready"]
+
+
+def test_no_failover_is_suggested_while_a_stopped_cluster_starts() -> None:
+    marked = claim("pgdata-acid-demo-0", "5Gi")
+    marked["metadata"] = {**marked["metadata"], "annotations": {"pgherd.io/asleep": "true"}}
+    waking = {"spec": {"numberOfInstances": 2}, "extra": [marked]}
+    assert conditions(REPLICA.but(state="starting"), **waking)["Ready"].endswith("; the last leader is starting")
+    assert "pgherd failover" in conditions(REPLICA.but(state="running"), **waking)["Ready"]
 
 
 NO_LIBRARY = 'could not access file "no_such_library": No such file or directory'
