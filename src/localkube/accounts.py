@@ -14,13 +14,14 @@ from __future__ import annotations
 import base64
 import hmac
 import json
-import os
 import secrets
 import socket
 import time
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
+
+from localkube import whole_files
 
 ADMINISTRATOR = "kubernetes-admin"
 
@@ -80,14 +81,5 @@ def peer_uid(peer: tuple[str, int], here: tuple[str, int]) -> int | None:
 
 def _secret(path: Path) -> str:
     if not path.exists():
-        write_private(path, secrets.token_urlsafe(32))
+        whole_files.write(path, secrets.token_urlsafe(32), 0o600)
     return path.read_text()
-
-
-def write_private(path: Path, text: str) -> None:
-    """Replace a file atomically. It is never readable by other users."""
-    part = path.with_name(f".{path.name}.{os.getpid()}")
-    part.unlink(missing_ok=True)
-    with os.fdopen(os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
-        file.write(text)
-    part.replace(path)

@@ -24,7 +24,8 @@ from typing import Self
 import yaml
 from aiohttp import web
 
-from localkube.accounts import Accounts, write_private
+from localkube import whole_files
+from localkube.accounts import Accounts
 from localkube.api import Node, Runner
 from localkube.audit import AuditLog
 from localkube.faults import Faults
@@ -183,4 +184,4 @@ class Cluster:
         return yaml.safe_dump(document, sort_keys=False)
 
     def write_kubeconfig(self, path: Path) -> None:
-        write_private(path, self.kubeconfig())
+        whole_files.write(path, self.kubeconfig(), 0o600)

@@ -21,6 +21,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
+from localkube import whole_files
 from localkube.node import processes
 
 FIRST_PAUSE, LONGEST_PAUSE, GROWN_UP = 0.5, 30.0, 60.0
@@ -82,10 +83,7 @@ def start(home: Path, services: Sequence[Service], seconds: float = 30.0) -> boo
         # Ending a service that is down deletes the record of its crashes.
         if keeper.service.name not in names or not keeper.found():
             asyncio.run(keeper.end())
-    draft = run / "services.new"
-    draft.write_text(spec)
-    draft.chmod(0o600)
-    draft.replace(file)
+    whole_files.write(file, spec, 0o600)
     with _log(run, "supervisor").open("ab") as log:
         process = subprocess.Popen(
             [sys.executable, "-m", "localkube.supervisor", str(home)],
@@ -210,9 +208,7 @@ class _Keeper:
             return {}
 
     def _write(self, record: Mapping[str, object]) -> None:
-        draft = self._record.with_suffix(".new")
-        draft.write_text(json.dumps(record))
-        draft.replace(self._record)
+        whole_files.write(self._record, json.dumps(record), 0o600)
 
 
 def _end_of(log: Path, offset: int) -> str:

@@ -11,6 +11,8 @@ import ipaddress
 import json
 from pathlib import Path
 
+from localkube import whole_files
+
 
 class AddressesError(Exception):
     """No address, or not the one that was asked for."""
@@ -73,6 +75,5 @@ class Addresses:
         return address
 
     def _save(self) -> None:
-        draft = self._path.with_suffix(".new")
-        draft.write_text(json.dumps({"owners": self._owners, "next": self._next, "previous": self._previous}))
-        draft.replace(self._path)
+        saved = {"owners": self._owners, "next": self._next, "previous": self._previous}
+        whole_files.write(self._path, json.dumps(saved))

@@ -18,6 +18,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
+from localkube import whole_files
 from localkube.api import Object
 from localkube.controllers.recorder import now
 from localkube.node import inside, packages, probes, processes
@@ -379,9 +380,7 @@ class Container:
 
     def _save(self) -> None:
         self._file.parent.mkdir(parents=True, exist_ok=True)
-        draft = self._file.with_suffix(".new")
-        draft.write_text(json.dumps(asdict(self._record)))
-        draft.replace(self._file)
+        whole_files.write(self._file, json.dumps(asdict(self._record)))
 
     def _set(self, state: Object) -> None:
         if state != self.state:

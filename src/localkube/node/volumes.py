@@ -16,6 +16,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from localkube import whole_files
 from localkube.api import Object, Status
 from localkube.node.environment import ConfigError, Sources
 from localkube.node.images import Image
@@ -193,12 +194,7 @@ class Volumes:
         if path.exists() and path.read_bytes() == content and path.stat().st_mode & 0o7777 == mode:
             return
         self.make_directory(path.parent)
-        draft = path.with_name(f".{path.name}.new")
-        draft.touch(mode=0o600)
-        draft.write_bytes(content)
-        draft.chmod(mode)
-        self.sandbox.own(draft)
-        draft.replace(path)
+        whole_files.write(path, content, mode, self.sandbox.own)
 
     def make_root(self, root: Path, image: Image) -> None:
         """The directories that a program of the image expects, and the image's programs."""

@@ -156,24 +156,19 @@ class Home:
 
     def prepare(self, settings: LocalSettings) -> None:
         """Create the directory and write localkube's configuration. Raises OSError."""
+        from localkube import whole_files  # each command imports this module, and only `up` needs localkube
+
         self.directory.mkdir(parents=True, exist_ok=True)
         self.cache.mkdir(parents=True, exist_ok=True)
         # Earlier releases refuse keys that they do not know.
         stored = {key: value for key, value in asdict(settings).items() if value}
-        replace(self.settings_file, json.dumps(stored) + "\n")
-        replace(self.programs, yaml.safe_dump({"images": IMAGES}, sort_keys=False))
+        whole_files.write(self.settings_file, json.dumps(stored) + "\n")
+        whole_files.write(self.programs, yaml.safe_dump({"images": IMAGES}, sort_keys=False))
 
 
 def image(name: str = IMAGE) -> str:
     """The image name, tagged with this version."""
     return f"{name}:{__version__}"
-
-
-def replace(path: Path, text: str) -> None:
-    """Replace a file atomically, even if the process is killed."""
-    draft = path.with_suffix(".new")
-    draft.write_text(text)
-    draft.replace(path)
 
 
 def _network(text: str) -> str:
