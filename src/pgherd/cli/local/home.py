@@ -160,9 +160,7 @@ class Home:
 
         self.directory.mkdir(parents=True, exist_ok=True)
         self.cache.mkdir(parents=True, exist_ok=True)
-        # Earlier releases refuse keys that they do not know.
-        stored = {key: value for key, value in asdict(settings).items() if value}
-        whole_files.write(self.settings_file, json.dumps(stored) + "\n")
+        whole_files.write(self.settings_file, json.dumps(asdict(settings)) + "\n")
         whole_files.write(self.programs, yaml.safe_dump({"images": IMAGES}, sort_keys=False))
 
 
