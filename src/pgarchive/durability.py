@@ -1,4 +1,4 @@
-"""Flushing files to disk."""
+"""Replacing files atomically, and flushing them to disk."""
 
 from __future__ import annotations
 
@@ -8,10 +8,22 @@ import re
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from threading import Lock
+from threading import Lock, get_ident
 
 REPORTS_ERRORS_SINCE = (5, 8)
 """The first version of Linux whose ``syncfs`` fails if a write has failed."""
+
+
+def write_whole(file: Path, text: str, *, synced: bool = False) -> None:
+    """Replace a file, even while others do. If ``synced``, a crash leaves its old or its new text. Raises OSError."""
+    unfinished = file.with_name(f"{file.name}.{os.getpid()}.{get_ident()}")
+    try:
+        unfinished.write_text(text)
+        if synced:
+            sync(unfinished)
+        unfinished.rename(file)
+    finally:
+        unfinished.unlink(missing_ok=True)
 
 
 def sync(path: str | Path) -> None:

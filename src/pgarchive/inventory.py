@@ -9,6 +9,7 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from pgarchive.durability import write_whole
 from pgarchive.names import BACKUP_DIRECTORY, STATE_DIRECTORY, BackupName
 from pgarchive.store import Store, StoredObject
 
@@ -62,11 +63,9 @@ def write(data: Path, inventory: Inventory) -> None:
 
 def write_file(file: Path, inventory: Inventory) -> None:
     """Like :func:`write`, for an inventory in any place."""
-    unfinished = file.with_name(f"{file.name}.new")
     with suppress(OSError):
-        unfinished.parent.mkdir(exist_ok=True)
-        unfinished.write_text(json.dumps(asdict(inventory)))
-        unfinished.rename(file)
+        file.parent.mkdir(exist_ok=True)
+        write_whole(file, json.dumps(asdict(inventory)))
 
 
 def forget(data: Path) -> None:

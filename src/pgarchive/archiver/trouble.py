@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.archiver.wal_directory import READY
+from pgarchive.durability import write_whole
 from pgarchive.names import STATE_DIRECTORY
 
 TROUBLE = "trouble.json"
@@ -29,9 +30,7 @@ def note(data: Path, problem: object) -> None:
         trouble["full"] = _text(full)
     if trouble != previous:
         file.parent.mkdir(parents=True, exist_ok=True)
-        unfinished = file.with_suffix(f".{os.getpid()}")
-        unfinished.write_text(json.dumps(trouble))
-        unfinished.rename(file)
+        write_whole(file, json.dumps(trouble))
 
 
 def end(data: Path) -> None:

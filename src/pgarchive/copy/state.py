@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import json
 import os
-import threading
 import time
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
+
+from pgarchive.durability import write_whole
 
 VARIABLE = "PGARCHIVE_COPY"
 """Variable of the first archive. It names the directory with the copy's variables."""
@@ -165,11 +166,9 @@ class State:
         return {"leads": True, **{key: value for key, value in facts.items() if value}}
 
     def _write(self, file: Path, text: str) -> None:
-        unfinished = file.with_name(f"{file.name}.{os.getpid()}.{threading.get_ident()}")
         with suppress(OSError):
             self._directory.mkdir(exist_ok=True)
-            unfinished.write_text(text)
-            unfinished.rename(file)
+            write_whole(file, text)
 
 
 def request_comparison(first: Mapping[str, str]) -> None:

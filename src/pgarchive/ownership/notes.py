@@ -15,13 +15,12 @@ The *tenure* is another such file. It lets the owner outlive a record that a buc
 from __future__ import annotations
 
 import json
-import os
 import re
-import threading
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from pgarchive.durability import write_whole
 from pgarchive.names import STATE_DIRECTORY
 from pgarchive.ownership.record import Cluster
 
@@ -43,7 +42,7 @@ class Tenure:
 
 def note_new_data(data: Path) -> None:
     """Record that a new cluster begins with this data."""
-    _write(data / ORIGIN, "")
+    write_whole(data / ORIGIN, "", synced=True)
 
 
 def note_existing_data(data: Path, cluster: Cluster, location: str) -> None:
@@ -55,7 +54,7 @@ def note_existing_data(data: Path, cluster: Cluster, location: str) -> None:
     except FileNotFoundError:
         names = []
     is_copied_volume = bool(names) and cluster.name not in names
-    _write(data / ORIGIN, "" if is_copied_volume else _origin(cluster, location))
+    write_whole(data / ORIGIN, "" if is_copied_volume else _origin(cluster, location), synced=True)
 
 
 def predates_records(data: Path, cluster: Cluster, location: str) -> bool:
@@ -78,7 +77,7 @@ def note_verdict(data: Path, verdict: dict[str, str]) -> None:
             file.unlink(missing_ok=True)
         elif verdict != read_verdict(data):
             file.parent.mkdir(exist_ok=True)
-            _write(file, json.dumps(verdict))
+            write_whole(file, json.dumps(verdict), synced=True)
 
 
 def read_verdict(data: Path) -> dict[str, str]:
@@ -94,7 +93,8 @@ def note_tenure(data: Path, cluster: Cluster, location: str, tenure: Tenure) -> 
     if (data / "PG_VERSION").exists() and tenure != read_tenure(data, cluster, location):
         with suppress(OSError):
             (data.parent / STATE_DIRECTORY).mkdir(exist_ok=True)
-            _write(data.parent / STATE_DIRECTORY / TENURE, json.dumps({_origin(cluster, location): asdict(tenure)}))
+            stored = {_origin(cluster, location): asdict(tenure)}
+            write_whole(data.parent / STATE_DIRECTORY / TENURE, json.dumps(stored), synced=True)
 
 
 def read_tenure(data: Path, cluster: Cluster, location: str) -> Tenure:
@@ -103,12 +103,3 @@ def read_tenure(data: Path, cluster: Cluster, location: str) -> Tenure:
         return Tenure(**json.loads((data.parent / STATE_DIRECTORY / TENURE).read_text())[_origin(cluster, location)])
     except (OSError, ValueError, KeyError, TypeError):
         return Tenure()
-
-
-def _write(file: Path, text: str) -> None:
-    unfinished = file.with_name(f"{file.name}.{os.getpid()}.{threading.get_ident()}")
-    with unfinished.open("w") as stream:
-        stream.write(text)
-        stream.flush()
-        os.fsync(stream.fileno())
-    unfinished.rename(file)
