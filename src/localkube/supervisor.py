@@ -132,7 +132,7 @@ class _Keeper:
 
     def status(self) -> ServiceStatus:
         record = self._read()
-        if record and processes.is_running(record["pid"]) and _start_time(record["pid"]) == record["started"]:
+        if record and processes.is_running(record["pid"]) and processes.start_time(record["pid"]) == record["started"]:
             return ServiceStatus(self.service.name, record["pid"], True)
         return ServiceStatus(self.service.name, 0, False, record.get("crashes", 0), record.get("first_output", ""))
 
@@ -198,7 +198,8 @@ class _Keeper:
                 cwd="/",
                 start_new_session=True,
             )
-        self._write({"pid": child.pid, "started": _start_time(child.pid), "log_offset": offset, **self._desired()})
+        started = processes.start_time(child.pid)
+        self._write({"pid": child.pid, "started": started, "log_offset": offset, **self._desired()})
         return child
 
     def _read(self) -> dict[str, Any]:
@@ -236,14 +237,6 @@ def _log(run: Path, name: str) -> Path:
     if log.exists() and log.stat().st_size > LOG_LIMIT:
         log.replace(run / f"{name}.log.1")
     return log
-
-
-def _start_time(pid: int) -> str:
-    """Return the start time in clock ticks since boot. With the pid, it identifies one process."""
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[19]
-    except OSError:
-        return ""
 
 
 def _supervisor(home: Path) -> int:

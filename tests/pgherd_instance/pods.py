@@ -19,6 +19,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import psutil
+
 from localkube.node import processes
 from localkube.node.sandbox import Sandbox, probe
 from pgherd_instance.config.configuration import rest_api_login
@@ -211,9 +213,9 @@ class Pod:
         """
         lines = []
         for pid in sorted(self.processes()):
-            with contextlib.suppress(OSError):
+            with contextlib.suppress(OSError, psutil.Error):
                 process = Path(f"/proc/{pid}")
-                state, parent = processes.state_and_parent(pid)
+                state, parent = psutil.Process(pid).status(), psutil.Process(pid).ppid()
                 command = (process / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace")
                 lines.append(f"{pid} {state} {parent} {(process / 'wchan').read_text()} {command}")
                 if "python" in command.partition(" ")[0]:

@@ -1,4 +1,4 @@
-"""Finding and stopping a container's processes through /proc.
+"""Finding and stopping a container's processes.
 
 A process belongs to a container if it or an ancestor has the container's ID in its environment. So does one that has
 overwritten its environment, as PostgreSQL's workers do, and whose working directory is in the pod. A user's shell in
@@ -14,42 +14,47 @@ import math
 import os
 import re
 import signal
+import time
 from collections.abc import Iterable
 from pathlib import Path
+from typing import Any
+
+import psutil
 
 MARK = "PGHERD_CONTAINER_ID"
 START_SECONDS = 15.0
 """Seconds after which a program is assumed to have installed its signal handlers."""
+_EXITED = (psutil.STATUS_ZOMBIE, psutil.STATUS_DEAD)
 
 
 def is_running(pid: int) -> bool:
-    return state_and_parent(pid)[0] not in ("", "Z", "X")
-
-
-def state_and_parent(pid: int) -> tuple[str, int]:
-    """State letter, empty if there is no such process, and the parent's id."""
-    try:
-        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-    except (OSError, ValueError):
-        return "", 0
-    return fields[0], int(fields[1])
+    return _attribute(pid, "status") not in (None, *_EXITED)
 
 
 def name_of(pid: int) -> str:
     """Return the name of the program; empty if there is no such process."""
-    try:
-        return Path(f"/proc/{pid}/comm").read_text(errors="replace").strip()
-    except OSError:
-        return ""
+    return _attribute(pid, "name") or ""
 
 
 def environment_of(pid: int) -> dict[str, str]:
     """Return the initial environment; empty if the process has exited, is another user's, or overwrote it."""
+    return _attribute(pid, "environ") or {}
+
+
+def start_time(pid: int) -> str:
+    """Return the start time in clock ticks since boot, or ''. Unlike psutil's, it survives a change of the clock."""
     try:
-        entries = Path(f"/proc/{pid}/environ").read_bytes().decode(errors="surrogateescape").split("\0")
+        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[19]
     except OSError:
-        return {}
-    return dict(entry.split("=", 1) for entry in entries if "=" in entry)
+        return ""
+
+
+def _attribute(pid: int, name: str) -> Any:
+    """Return an attribute of psutil's ``Process``; None if the process is gone or may not be read."""
+    try:
+        return getattr(psutil.Process(pid), name)()
+    except (psutil.Error, OSError):
+        return None
 
 
 def mark_of(pid: int) -> str:
@@ -59,6 +64,7 @@ def mark_of(pid: int) -> str:
 
 def first_child(pid: int, depth: int) -> int:
     """Follow first children ``depth`` levels down. Return 0 if the chain is shorter."""
+    # psutil's children() would read every process of the machine.
     for _ in range(depth):
         try:
             born = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
@@ -75,27 +81,21 @@ def members(container_id: str, directories: Iterable[Path] = ()) -> set[int]:
     places = tuple(os.path.realpath(directory) for directory in directories)
     parents: dict[int, int] = {}
     found: set[int] = set()
-    for entry in os.listdir("/proc"):
-        if not entry.isdigit() or int(entry) == os.getpid():
-            continue
-        pid = int(entry)
-        state, parent = state_and_parent(pid)
-        if state in ("", "Z", "X"):
-            continue
-        parents[pid] = parent
-        environment = environment_of(pid)
-        if environment.get(MARK) == container_id or ("PATH" not in environment and _works_in(pid, places)):
-            found.add(pid)
+    for pid in set(psutil.pids()) - {os.getpid()}:
+        with contextlib.suppress(psutil.Error, OSError):
+            process = psutil.Process(pid)
+            if process.status() in _EXITED:
+                continue
+            parents[pid] = process.ppid()
+            environment = process.environ()
+            if environment.get(MARK) == container_id or ("PATH" not in environment and _is_in(process.cwd(), places)):
+                found.add(pid)
     while more := {pid for pid, parent in parents.items() if parent in found and pid not in found}:
         found |= more
     return found
 
 
-def _works_in(pid: int, places: tuple[str, ...]) -> bool:
-    try:
-        directory = os.readlink(f"/proc/{pid}/cwd")
-    except OSError:
-        return False
+def _is_in(directory: str, places: tuple[str, ...]) -> bool:
     return any(directory == place or directory.startswith(place + "/") for place in places)
 
 
@@ -116,11 +116,7 @@ async def ready_to_end(pid: int) -> None:
 
 def _age(pid: int) -> float:
     """Return the age in seconds, or infinity if the process has exited."""
-    try:
-        began = int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[19])
-        return float(Path("/proc/uptime").read_text().split()[0]) - began / os.sysconf("SC_CLK_TCK")
-    except (OSError, ValueError, IndexError):
-        return math.inf
+    return time.time() - (_attribute(pid, "create_time") or -math.inf)
 
 
 def _listens(pid: int) -> bool:

@@ -6,6 +6,7 @@ import os
 import signal
 from pathlib import Path
 
+import psutil
 import pytest
 
 from localkube.api import LogOptions, Status
@@ -362,10 +363,10 @@ async def test_a_pod_stops_after_an_exec_command_was_killed() -> None:
         assert await anext(session.stdout()) == b"in\n"
         # Otherwise nsenter may still reap the command, depending on which of them dies first.
         processes.send(parent := session.process.pid, signal.SIGSTOP)
-        await machine.until("nsenter is suspended", lambda: processes.state_and_parent(parent)[0] == "T")
+        await machine.until("nsenter is suspended", lambda: psutil.Process(parent).status() == psutil.STATUS_STOPPED)
         command = processes.first_child(parent, 1)
         await session.kill()
-        assert processes.state_and_parent(command) == ("", 0), "the command was left to the machine's PID 1"
+        assert not psutil.pid_exists(command), "the command was left to the machine's PID 1"
         machine.api.delete("pods", "default", "p")
         await machine.until("the pod is gone", lambda: not machine.api.list("pods"))
 

@@ -14,6 +14,8 @@ from collections.abc import Collection, Iterator
 from importlib import metadata
 from pathlib import Path
 
+import psutil
+
 from localkube.node import packages
 from localkube.node.sandbox import SandboxError, probe
 from localkube.node.wheels import DEBIAN_PACKAGES
@@ -182,11 +184,8 @@ def _port(settings: LocalSettings) -> Check:
 
 def _other_home(address: str) -> str:
     """Home directory of the localkube at this address. Empty if none is visible."""
-    for entry in Path("/proc").glob("[0-9]*/cmdline"):
-        try:
-            words = entry.read_bytes().decode(errors="replace").split("\0")
-        except OSError:
-            continue
+    for process in psutil.process_iter(["cmdline"]):
+        words = process.info["cmdline"] or []
         if "serve" in words and "--address" in words and address in words and "--home" in words:
             return str(Path(words[words.index("--home") + 1]).parent)
     return ""
