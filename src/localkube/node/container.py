@@ -9,19 +9,18 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import json
 import shutil
 import signal
 import subprocess
 import uuid
 from collections.abc import Callable, Sequence
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import replace
 from pathlib import Path
 
-from localkube import whole_files
 from localkube.api import Object
 from localkube.controllers.recorder import now
 from localkube.node import inside, packages, probes, processes
+from localkube.node.container_record import Record
 from localkube.node.environment import ConfigError, command_line, container_environment
 from localkube.node.images import Image
 from localkube.node.inside import PodContext, resolve
@@ -45,17 +44,6 @@ class StartError(Exception):
     """The program could not be started."""
 
 
-@dataclass
-class Record:
-    """State that survives a restart of localkube. ``last`` is the previous ``terminated`` state."""
-
-    id: str = ""
-    restarts: int = 0
-    failures: int = 0
-    started: str = ""
-    last: Object = field(default_factory=dict)
-
-
 class Container:
     """``changed`` is called after each change of what :meth:`status` says."""
 
@@ -66,8 +54,7 @@ class Container:
         self.name: str = spec["name"]
         self._changed = changed
         self._file = context.directory / ".state" / f"{self.name}.json"
-        saved = json.loads(self._file.read_text()) if self._file.exists() else {}
-        self._record = Record(**saved)
+        self._record = Record.read(self._file)
         self._stopping = asyncio.Event()
         self.adopted = asyncio.Event()
         # Known from the start, because a pod that is terminating is stopped before its containers are adopted.
@@ -132,7 +119,7 @@ class Container:
             # Like a restarted kubelet, the next localkube begins without a back-off.
             self._record.failures = 0
             with contextlib.suppress(OSError):
-                self._save()
+                self._record.write(self._file)
         await self._end(grace)
 
     async def kill(self) -> None:
@@ -245,7 +232,7 @@ class Container:
         restarts = self._record.restarts + 1 if self._record.id else 0
         self._record = replace(self._record, id=uuid.uuid4().hex, restarts=restarts, started=now())
         environment[processes.MARK] = self._record.id
-        self._save()
+        self._record.write(self._file)
         context.volumes.make_directory(self._directory())
         self.log().parent.mkdir(exist_ok=True)
         self.log(restarts - 2).unlink(missing_ok=True)
@@ -297,7 +284,7 @@ class Container:
         failures = 0 if self._stopping.is_set() else self._record.failures + 1
         self._record = replace(self._record, last=ended, started="", failures=failures)
         self._record.id = self._record.id or uuid.uuid4().hex
-        self._save()
+        self._record.write(self._file)
         self.ready = False
         self._set({"terminated": ended})
         return code
@@ -344,7 +331,7 @@ class Container:
                     group.create_task(probes.watch(target, probe, verdict, impatient=first))
             await asyncio.sleep(BACK_OFF_RESET)
             self._record.failures = 0
-            self._save()
+            self._record.write(self._file)
 
     async def _unhealthy(self, problem: str) -> None:
         self._context.record_event("Unhealthy", f"Liveness probe failed: {problem}", warning=True)
@@ -377,10 +364,6 @@ class Container:
         with contextlib.suppress(MountError):
             return [self._context.directory, *self._context.volumes.claims()]
         return [self._context.directory]
-
-    def _save(self) -> None:
-        self._file.parent.mkdir(parents=True, exist_ok=True)
-        whole_files.write(self._file, json.dumps(asdict(self._record)))
 
     def _set(self, state: Object) -> None:
         if state != self.state:

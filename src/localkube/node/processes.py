@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import json
 import math
 import os
 import re
@@ -20,6 +19,8 @@ from pathlib import Path
 from typing import Any
 
 import psutil
+
+from localkube.node.container_record import Record
 
 MARK = "PGHERD_CONTAINER_ID"
 START_SECONDS = 15.0
@@ -167,7 +168,7 @@ def _kill_members(container_id: str, directories: Iterable[Path]) -> bool:
 async def end_pod(directory: Path) -> None:
     """Kill what runs of a pod, by the records in its directory."""
     for record in directory.glob(".state/*.json"):
-        if container_id := json.loads(record.read_text())["id"]:
+        if container_id := Record.read(record).id:
             await kill_all(container_id, [directory])
 
 
