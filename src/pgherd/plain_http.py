@@ -129,9 +129,10 @@ class HttpConnection:
         parts = urlsplit(url)
         target = f"{parts.path or '/'}?{parts.query}" if parts.query else parts.path or "/"
         fields = [("Host", parts.netloc), *headers, *([("Content-Length", str(len(body)))] if body else [])]
+        encoded = [(name.encode(), value.encode()) for name, value in fields]  # h11 would accept only ASCII
         http = h11.Connection(h11.CLIENT, max_incomplete_event_size=BLOCK)
         try:
-            head = h11.Request(method=method, target=target.encode(), headers=[(k, v.encode()) for k, v in fields])
+            head = h11.Request(method=method, target=target.encode(), headers=encoded)
             self.writer.write(http.send(head) + http.send(h11.Data(body)) + http.send(h11.EndOfMessage()))
             return await self._answer(http)
         except h11.ProtocolError as error:  # its text can quote a token
