@@ -20,7 +20,7 @@ def unpack(commit: str, directory: Path) -> Path:
     """Unpack the source of a commit from Git with its Patroni, and return the directory for ``PYTHONPATH``."""
     refuse_in_quick_tier("the Git history")
     archive = subprocess.run(
-        ["git", "archive", commit, "src", "uv.lock"], cwd=ROOT, capture_output=True, check=True
+        ["git", "archive", commit, "src", "examples", "uv.lock"], cwd=ROOT, capture_output=True, check=True
     ).stdout
     directory.mkdir(parents=True, exist_ok=True)
     subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
