@@ -13,7 +13,6 @@ from pathlib import Path
 import msgspec
 
 from pgherd_instance.postgres import finished_transactions
-from pgherd_instance.postgres.finished_transactions import Finished
 from pgherd_instance.sampler.server import Connection, Unavailable
 
 INTERVAL = 0.1
@@ -58,5 +57,5 @@ class StallWatch:
 
     def _note(self, now: _Progress) -> None:
         if now.snapshot != self._noted:
-            finished_transactions.write(self._data, Finished(now.snapshot, now.inserted))
+            finished_transactions.write(self._data, now.snapshot, now.inserted)
             self._noted = now.snapshot

@@ -131,7 +131,9 @@ def test_a_plain_cluster_loses_nothing_and_keeps_no_copy(shared: Platform, new_c
 def test_a_commit_that_did_not_wait_is_set_aside(
     shared: Platform, new_cluster: Callable[[], Cluster], way: str
 ) -> None:
-    cluster = created(new_cluster(), synchronousTimeoutSeconds=600)
+    """The log alone shows a cancellation, so that case runs without the sampler."""
+    env = [{"name": "PGHERD_SAMPLER", "value": "false"}] if way == "cancelled" else []
+    cluster = created(new_cluster(), synchronousTimeoutSeconds=600, env=env)
     eventually(cluster.synchronous, "the replica is synchronous")
     cancel = "SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND pid = {}"
     with stalled_then_lost(shared, cluster) as member, cluster.connect(database="shop") as session:
