@@ -126,7 +126,11 @@ class Record(NamedTuple):
     rival: str = ""
     """``HOST:PORT`` of the previous source, after a promotion that it has not agreed to."""
     promoted_at: int = 0
-    """The time of that promotion."""
+    """The time of the last promotion without a handover. Of two such primaries, the later one prevails."""
+    replaces: bool = False
+    """True if the ``rival`` was silent at that promotion, and so must not write when it returns."""
+    replaced_by: str = ""
+    """The cluster for which the owner has stopped its writes, while it follows no source."""
     forced_at: int = 0
     """The time of the last forced demotion. It also gives up the commits that the source had lost by then."""
     slot: str = ""
@@ -150,7 +154,8 @@ def parse(text: object) -> Record | None:
         record = Record(**values)
         end = None if record.end is None else End(*map(int, record.end))
         since = None if record.silent_since is None else int(record.silent_since)
-        return record._replace(turn=int(record.turn), end=end, witnesses=tuple(record.witnesses), silent_since=since)
+        record = record._replace(turn=int(record.turn), promoted_at=int(record.promoted_at), rival=str(record.rival))
+        return record._replace(end=end, witnesses=tuple(record.witnesses), silent_since=since)
     except (AttributeError, TypeError, ValueError):
         return None
 
@@ -179,6 +184,23 @@ def are_partners(one: str, its_record: Record | None, other: str, other_record: 
     """True if the clusters with these UIDs have the same data, because one follows the other or has done so."""
     sides = ((one, its_record, other), (other, other_record, one))
     return any(record and (record.cluster, record.partner) == (owner, partner) for owner, record, partner in sides)
+
+
+class Successor(NamedTuple):
+    """A standby that was promoted in the place of its silent source."""
+
+    name: str
+    promoted_at: int
+
+    def __str__(self) -> str:
+        """The text after :data:`SECOND_WRITER`. The time comes first, because PostgreSQL shortens a long one."""
+        return f"{self.promoted_at:x} {self.name}"
+
+
+def parse_second_writer(text: str) -> Successor:
+    """Parse the text after :data:`SECOND_WRITER`. The time is 0 if that writer replaces nobody."""
+    time, _, name = text.partition(" ")
+    return Successor(name, int(time, 16)) if name and re.fullmatch("[0-9a-f]{1,9}", time) else Successor(text, 0)
 
 
 def binding_end(record: Record | None, identifier: int) -> End | None:

@@ -97,6 +97,7 @@ class Reason(StrEnum):
     NOT_REPLAYING = "NotReplaying"
     NOT_DELAYED = "NotDelayed"
     NOT_SYNCHRONOUS = "NotSynchronous"
+    REPLACED = "Replaced"
     TWO_WRITERS = "TwoWriters"
     ENOUGH = "Enough"
     FILLING = "Filling"

@@ -94,6 +94,11 @@ CONDITIONS: Mapping[str, Description] = {
             Reason.OBJECT_MISSING: Meaning(
                 ACTION, "no pod runs, because the manifest names an object that does not exist", "troubleshooting.md"
             ),
+            Reason.REPLACED: Meaning(
+                ACTION,
+                "a standby was promoted in the place of this cluster, so it is read-only",
+                "runbooks/PostgresTwoWriters.md",
+            ),
             Reason.READ_ONLY: Meaning(
                 ACTION,
                 "the primary's volume is nearly full, so the database is read-only",

@@ -204,7 +204,7 @@ class Controller:
             return None  # it was recreated; the event is still to come
         config = self.configuration()
         planned = await self._observe_and_plan(target, config, gone=resource is None)
-        self.standbys.follow(planned.observed)
+        self.standbys.follow(planned.observed, lambda source: self.queue.add_after(source, SOON))
         is_current = key in self.deleted if resource is None else await self._is_newest(planned.observed, resource)
         if not is_current or not await self.rollout.begin(planned, config):
             self.queue.add_after(key, SOON)

@@ -1,7 +1,7 @@
 """Tells a cluster's previous source that both accept writes, by holding a connection with a reserved name.
 
 That source may belong to another operator, which knows nothing of this cluster. Its pod finds the name among its
-sessions. A connection changes no data, and ends with its cause.
+sessions. If this cluster was promoted during a silence, that operator then stops the source's writes.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from pgherd.facts.key import Key
 from pgherd.plan.leadership.pair import has_second_writer
 from pgherd.planning.passes import PlannedPass
 from pgherd.postgres.connection import Address, connect
-from pgjobs.writer import SECOND_WRITER
+from pgjobs.writer import SECOND_WRITER, Successor, record_in
 
 CHECK_EVERY = 10.0
 """Seconds between two uses of the connection. The next pass replaces a broken one."""
@@ -31,7 +31,9 @@ class SecondWriters:
         if not has_second_writer(planned.observed):
             self.evict(key)
         elif key not in self._held or self._held[key].done():
-            self._held[key] = asyncio.create_task(_hold(planned.source_logins, SECOND_WRITER + key.name))
+            record = record_in(planned.observed.dynamic)
+            name = str(Successor(key.name, record.promoted_at)) if record and record.replaces else key.name
+            self._held[key] = asyncio.create_task(_hold(planned.source_logins, SECOND_WRITER + name))
 
     def evict(self, key: Key) -> None:
         if task := self._held.pop(key, None):

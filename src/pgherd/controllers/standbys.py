@@ -8,7 +8,7 @@ The clusters of a pair also need one when the other changes its role or its slot
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.facts.key import Key
@@ -19,6 +19,7 @@ from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.observe.partner import read_partner
 from pgherd.observe.source_cluster import cached_run_state
+from pgjobs.writer import record_in
 
 
 class Standbys:
@@ -30,13 +31,15 @@ class Standbys:
         self._by_partner: dict[Key, dict[Key, Partner]] = {}
         """For each cluster, those whose partner it is, and what their last pass saw of it."""
 
-    def follow(self, observed: Observed) -> None:
-        """Remember the source and the partner that this pass has found."""
+    def follow(self, observed: Observed, request_pass: Callable[[Key], object]) -> None:
+        """Remember the source and the partner that this pass has found. A replaced source gets a pass too."""
         self.evict(observed.key)
         source = observed.source_cluster
         if source.uid and source.key != observed.key:
             self._source_of[observed.key] = source.key
             self._by_source.setdefault(source.key, {})[observed.key] = source.stopped_at is not None
+            if (record := record_in(observed.dynamic)) is not None and record.replaces:
+                request_pass(source.key)
         if (partner := observed.partner) is not None:
             self._partner_of[observed.key] = partner.key
             self._by_partner.setdefault(partner.key, {})[observed.key] = partner

@@ -76,7 +76,7 @@ class Observed:
     ``image_volumes``: true if all nodes are new enough to mount images as volumes.
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     right to write may move. ``servers``: member → what its PostgreSQL has answered at that time.
-    ``followers``: its standby clusters; read only while it has no members.
+    ``followers``: its standby clusters, and those that were promoted in its place.
     ``partner``: the cluster of this namespace that it follows, or last followed.
     ``has_deletion_policies``: true if the admission policies are installed; read only for a cluster that needs them.
     ``account_role``: the IAM role of the pods' account; None if the account was not read.

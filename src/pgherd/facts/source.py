@@ -55,6 +55,7 @@ class Follower(NamedTuple):
 
     ``is_standby`` is what its Patroni was told, and ``wants_writes`` what its manifest says. ``consent``: its latest
     confirmation that the source is gone. ``is_reviewed``: the user has accepted two writers after its promotion.
+    ``has_same_data``: both clusters are known to have the same system identifier.
     """
 
     key: Key
@@ -64,6 +65,7 @@ class Follower(NamedTuple):
     wants_writes: bool = False
     consent: str = ""
     is_reviewed: bool = False
+    has_same_data: bool = True
 
 
 class Partner(NamedTuple):

@@ -11,7 +11,7 @@ atomic.
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from operator import attrgetter
 from typing import Any, Generic, TypeVar
@@ -25,6 +25,7 @@ from pgherd.kube.resources import POSTGRESQLS, Resource
 from pgherd.kube.significance import SIGNIFICANCE
 
 V = TypeVar("V", bound=View)
+Terms = Callable[[V], Iterable[str]]
 _NAME = attrgetter("metadata.name", "metadata.namespace")
 
 
@@ -51,6 +52,7 @@ class Store(Generic[V]):
         self._label = label
         self._objects: dict[Key, V] = {}
         self._clusters: dict[Key, list[V]] = {}
+        self._indexes: dict[Terms[V], dict[str, set[Key]]] = {}
         self._significant = SIGNIFICANCE.get(resource.kind)
 
     def __len__(self) -> int:
@@ -75,6 +77,14 @@ class Store(Generic[V]):
     def of_cluster(self, cluster: Key) -> list[V]:
         """Objects of one cluster, ordered by name."""
         return list(self._clusters.get(cluster, ()))
+
+    def find(self, terms: Terms[V], term: str) -> list[V]:
+        """Return the objects for which the function ``terms`` yields this term. Its first use builds an index."""
+        if terms not in self._indexes:
+            self._indexes[terms] = {}
+            for view in self._objects.values():
+                _index(self._indexes[terms], view.key, (), terms(view))
+        return [self._objects[key] for key in sorted(self._indexes[terms].get(term, ()))]
 
     def cluster_of(self, view: V) -> Key | None:
         """Return the object's cluster: from the spec of a request, else from the label, else from the owner."""
@@ -103,6 +113,8 @@ class Store(Generic[V]):
             if view == old:
                 return None
         self._objects[key] = view
+        for terms, index in self._indexes.items():
+            _index(index, key, terms(old) if old is not None else (), terms(view))
         before = self.cluster_of(old) if old is not None else None
         after = self.cluster_of(view)
         if before != after:
@@ -118,6 +130,8 @@ class Store(Generic[V]):
         if old is None or (not rewound and old.metadata.version > version):
             return None
         del self._objects[key]
+        for terms, index in self._indexes.items():
+            _index(index, key, terms(old), ())
         cluster = self.cluster_of(old)
         self._leave(cluster, old)
         return Change(self.resource, old, None, _distinct(cluster), False)
@@ -137,6 +151,15 @@ class Store(Generic[V]):
         del members[bisect_left(members, _NAME(view), key=_NAME)]
         if not members:
             del self._clusters[cluster]
+
+
+def _index(index: dict[str, set[Key]], key: Key, before: Iterable[str], after: Iterable[str]) -> None:
+    for term in set(before):
+        index[term].remove(key)
+        if not index[term]:
+            del index[term]
+    for term in after:
+        index.setdefault(term, set()).add(key)
 
 
 def _distinct(*clusters: Key | None) -> tuple[Key, ...]:

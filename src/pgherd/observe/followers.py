@@ -1,4 +1,4 @@
-"""Finds the standby clusters of a cluster that is about to start, including those that were promoted in its place."""
+"""Finds the standby clusters of a cluster, including those that were promoted in its place."""
 
 from __future__ import annotations
 
@@ -16,32 +16,33 @@ from pgherd.facts.replication_reports import timestamp
 from pgherd.facts.run_state import has_members, needs_start
 from pgherd.facts.source import Follower
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.view import View
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.observe.patroni_state import RESOURCES, mentions
+from pgherd.observe.patroni_state import RESOURCES, record_of
 from pgherd.observe.source_cluster import cached_members, cached_state, service_name
 from pgjobs.keys import RECOVERY_REVIEWED, SOURCE_IS_GONE
-from pgjobs.writer import Record, record_in
+from pgjobs.writer import record_in
 
 
 def is_about_to_start(observed: Observed, config: OperatorConfiguration) -> bool:
-    """True if the followers are needed in this pass."""
+    """True if the cluster has no members, and its manifest wants some."""
     manifest = observed.manifest
     if not isinstance(manifest, Postgresql) or not needs_start(observed.statefulset, observed.pods):
         return False
     return replica_count(Context(postgresql=manifest, config=config)) > 0
 
 
-def followers(caches: Caches, observed: Observed, config: OperatorConfiguration) -> Iterator[Follower]:
-    """Yield the clusters whose record names this one, if it is about to start."""
-    own = observed.resource
-    if own is None or not is_about_to_start(observed, config):
-        return
-    for key in sorted(candidates(caches, own)):
-        other, stored = caches.get(POSTGRESQLS, *key), cached_state(caches, key).configuration
+def followers(caches: Caches, observed: Observed) -> Iterator[Follower]:
+    """Yield the clusters whose record names this one."""
+    identifier = observed.known_state.identifier
+    for key in sorted(candidates(caches, observed.resource)) if observed.resource is not None else ():
+        other, state = caches.get(POSTGRESQLS, *key), cached_state(caches, key)
+        stored, has_same_data = state.configuration, bool(identifier) and state.identifier == identifier
         if other is None or isinstance(stored, Unknown) or (record := record_in(stored)) is None:
             continue
-        if record.cluster == other.metadata.uid and (record.partner == own.metadata.uid or _left(own, record, key)):
+        # Anyone can write a record. From another namespace, it counts only with proof of this cluster's data.
+        if record.cluster == other.metadata.uid and (has_same_data or key.namespace == observed.key.namespace):
             annotations = other.metadata.annotations
             yield Follower(
                 key=key,
@@ -51,18 +52,20 @@ def followers(caches: Caches, observed: Observed, config: OperatorConfiguration)
                 wants_writes=not other.has_standby_section,
                 consent=annotations.get(SOURCE_IS_GONE, ""),
                 is_reviewed=annotations.get(RECOVERY_REVIEWED) == timestamp(record.promoted_at),
+                has_same_data=has_same_data,
             )
 
 
 def candidates(caches: Caches, own: PostgresqlResource) -> set[Key]:
-    """Return the clusters that may be followers. A search of the text is much quicker than parsing each state."""
-    stores = (caches.store(kind) for kind in RESOURCES if caches.has(kind))
-    words = (own.metadata.uid, "rival")
-    found = {store.cluster_of(view) for store in stores for view in store if mentions(view, words)}
+    """Return the clusters that have stored a record with this cluster's UID or name."""
+    stores = [caches.store(kind) for kind in RESOURCES if caches.has(kind)]
+    terms = (own.metadata.uid, str(own.key), f"{own.key}-repl")
+    found = {store.cluster_of(view) for store in stores for term in terms for view in store.find(_sources, term)}
     return {key for key in found if key is not None and key != own.key}
 
 
-def _left(own: PostgresqlResource, record: Record, other: Key) -> bool:
-    """True if the other cluster was promoted in the place of this name. A recreated cluster has another UID."""
-    service = service_name(record.rival.rpartition(":")[0], other.namespace)
-    return service in (own.key, own.key._replace(name=f"{own.key.name}-repl"))
+def _sources(view: View) -> Iterator[str]:
+    """Yield the partner of a record, and the Service of its rival. A recreated cluster has another UID."""
+    if (record := record_of(view)) is not None:
+        service = service_name(record.rival.rpartition(":")[0], view.metadata.namespace) if record.rival else None
+        yield from (str(term) for term in (record.partner, service) if term)

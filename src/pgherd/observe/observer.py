@@ -144,7 +144,7 @@ class Observer:
             patroni=patroni,
             gates=gates,
             source_cluster=source,
-            followers=tuple(followers(self.caches, observed, config)),
+            followers=tuple(followers(self.caches, observed)),
             instances=found,
             zones=member_zones(pods, self.caches.nodes()),
             surroundings={

@@ -27,6 +27,7 @@ from pgherd.facts.view import View
 from pgherd.facts.workloads import StatefulSet
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
 from pgjobs.keys import ARCHIVED_END, COPY_OF, LOCK_VERSION, UNKNOWN_WAL_END, WAL_END
+from pgjobs.writer import PARAMETER, Record, record_in
 
 if TYPE_CHECKING:  # it imports the models, which reading commands avoid
     from pgherd.facts.observed import Children
@@ -41,10 +42,11 @@ def object_name(cluster: str, key: StateKey) -> str:
     return f"{cluster}-{key}"
 
 
-def mentions(view: View, words: Iterable[str]) -> bool:
-    """True if the object has a configuration whose text contains one of the words."""
+def record_of(view: View) -> Record | None:
+    """Return the record of the right to write, if this object has Patroni's configuration with one."""
     text = view.metadata.annotations.get("config", "")
-    return any(word in text for word in words)
+    stored = _configuration(text) if PARAMETER in text else NO_CONFIGURATION
+    return None if isinstance(stored, Unknown) else record_in(stored)
 
 
 def read_patroni_state(cluster: str, children: Children, unread: Mapping[str, str] = {}) -> PatroniState | Unknown:

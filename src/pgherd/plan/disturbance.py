@@ -10,7 +10,7 @@
 7  rolling update  Waits for 1 to 6, and while the new pod template is held back (spec lifecycle 3.2, 9.7).
 =  ==============  ==========================================================================================
 
-A promotion waits only for its source, because nobody may accept writes meanwhile.
+A promotion waits only for its source, because nobody may accept writes meanwhile. A second writer stops at once.
 
 An action comes after those that make it unnecessary or safer. A blocked action does not hold back later ones: a restart
 that waits for an unhealthy member does not prevent the repair of that member's pod. Neither does an operation,

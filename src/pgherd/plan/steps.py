@@ -417,6 +417,18 @@ class ChangeClusterRole(PatchDynamicConfiguration):
 
 
 @dataclass(frozen=True, kw_only=True)
+class StopWrites(PatchDynamicConfiguration):
+    """Make the cluster a standby of no source, because another one was promoted in its place."""
+
+    @property
+    def impact(self) -> Impact:
+        return Impact.RESTART_PRIMARY
+
+    def describe(self) -> str:
+        return "become read-only"
+
+
+@dataclass(frozen=True, kw_only=True)
 class StoreWriterRecord(PatchDynamicConfiguration):
     """Change only the record of the right to write. ``hands_to`` names the cluster that thereby gets the right."""
 

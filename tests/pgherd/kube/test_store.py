@@ -177,3 +177,22 @@ def test_a_pod_reads_as_the_planner_needs_it() -> None:
     assert container.state.waiting is not None
     assert (pod.ready, pod.spec.node_name, pod.status.pod_ip) == (True, "node-1", "10.0.0.1")
     assert (container.restart_count, container.state.waiting.reason) == (3, "ImagePullBackOff")
+
+
+def words(found: ConfigMap) -> list[str]:
+    return found.metadata.annotations["words"].split()
+
+
+@given(STEPS, st.integers(0, 40))
+def test_an_index_agrees_with_a_search_whenever_it_is_built(steps: list[tuple[str, int, str, str]], built: int) -> None:
+    store: Store[ConfigMap] = Store(CONFIG_MAPS, "cluster-name")
+    for number, (name, version, action, word) in enumerate(steps):
+        if number == built:
+            store.find(words, "c")
+        if action == "drop":
+            store.drop(Key("n", name), version)
+        else:
+            store.put(view(CONFIG_MAPS, version, name=name, annotations={"words": f"{word} {word} c"}))
+    for word in "cde":
+        expected = sorted(one.key for one in store if word in words(one))
+        assert [one.key for one in store.find(words, word)] == expected

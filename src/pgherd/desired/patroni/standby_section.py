@@ -18,6 +18,8 @@ _FROM_ARCHIVE, _FROM_SOURCE = "bootstrap_standby_with_wale", "basebackup_fast_xl
 _RESTORE = (
     'envdir "$PGHERD_POD_ROOT/run/etc/wal-e.d/env-standby" "$PGHERD_POD_ROOT/scripts/restore_command.sh" "%f" "%p"'
 )
+WITHOUT_SOURCE = {"restore_command": "false", "create_replica_methods": [_FROM_SOURCE]}
+"""The section of a cluster that accepts no writes and follows nothing. Patroni needs a host or this command."""
 
 
 def standby_change(ctx: Context, effective: Mapping[str, Any], dropped: Collection[str]) -> dict[str, Any]:
@@ -48,7 +50,7 @@ def _source(ctx: Context, standby: Standby, present: Mapping[str, Any]) -> dict[
 def _archive(standby: Standby, present: Mapping[str, Any]) -> dict[str, Any]:
     """The command of another image, and the methods that belong to it, stay as they are."""
     archive = bool(standby.s3_wal_path or standby.gs_wal_path)
-    if bool(present.get("restore_command")) == archive and present:
+    if bool(present.get("restore_command")) == archive and present and present != WITHOUT_SOURCE:
         return {}
     return {
         "create_replica_methods": [*([_FROM_ARCHIVE] if archive else []), _FROM_SOURCE],

@@ -9,14 +9,19 @@ another Kubernetes.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 
+from pgherd.desired.patroni.standby_section import SECTION, WITHOUT_SOURCE
+from pgherd.facts.merge_patch import merged
 from pgherd.facts.minor_versions import data_writer, older_members
-from pgherd.facts.observed import Observed
+from pgherd.facts.observed import NOT_ASKED, Observed
+from pgherd.facts.patroni_state import StateKey
 from pgherd.facts.source import SourceServer
+from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import maximum_lag
-from pgherd.plan.leadership.cures import cannot_follow, why_still_primary, why_still_standby, why_stopped
+from pgherd.plan.leadership.cures import cannot_follow, why_replaced, why_still_primary, why_still_standby, why_stopped
 from pgherd.plan.leadership.moved_slot import slot_of_source
 from pgherd.plan.leadership.pair import (
     DURING_PAUSE,
@@ -26,12 +31,13 @@ from pgherd.plan.leadership.pair import (
     role_change,
     source_name,
     stopped_state,
+    stored_state,
 )
 from pgherd.plan.leadership.promised_data import lacks_promised_data
 from pgherd.plan.leadership.replay_stop import passes_stop, requested_stop, stop_refusal
 from pgherd.plan.leadership.right_to_write import Action, Decision, Hold, decide, may_start
 from pgherd.plan.plan import START, Blocked
-from pgherd.plan.steps import ChangeClusterRole, Step, StoreWriterRecord, Switchover, Wait
+from pgherd.plan.steps import ChangeClusterRole, PatchObject, Step, StopWrites, StoreWriterRecord, Switchover, Wait
 from pgjobs import writer
 from pgjobs.older_servers import promotion_refusal
 from pgjobs.writer import Record
@@ -45,8 +51,16 @@ def plan_cluster_role(cluster: Cluster) -> Iterator[Step | Blocked]:
     """Take the next step toward the manifest's role, or report why that is not safe yet."""
     observed = cluster.observed
     own, change = own_state(observed, cluster.context), role_change(observed, cluster.context)
+    if (known := own or stored_state(observed)) is not None and known.successors:
+        action, record, _ = decide(known, NOT_ASKED, int(cluster.now.timestamp()))
+        if action is Action.STOP_WRITES and record is not None:
+            yield from _stop_writes(cluster, record)
+            return
     if own is None:
         return
+    if own.is_standby and own.record is not None and own.record.replaced_by and not cluster.context.is_standby:
+        change = None
+        yield Blocked("accepting writes", why_replaced(observed, own.record), alarm=True, needs_user=True)
     if observed.leader is None or not observed.leader.is_healthy:
         if change is not None:
             yield _blocked(cluster, change, _no_leader(change))
@@ -67,6 +81,30 @@ def plan_cluster_role(cluster: Cluster) -> Iterator[Step | Blocked]:
         if decision.record is not None and decision.record != own.record:
             yield record_step(cluster, decision.record, "the other cluster reads it")
         yield from _while_waiting(cluster, change, decision, obstacle)
+
+
+def _stop_writes(cluster: Cluster, record: Record) -> Iterator[Step]:
+    """Tell the members. If none answers, change their store, so that they return read-only. etcd is out of reach."""
+    observed, state = cluster.observed, cluster.observed.known_state
+    patch = {SECTION: WITHOUT_SOURCE} | writer.as_patch(record)
+    reason = f"{record.replaced_by} was promoted in its place"
+    objects = (one for one in state.objects if one.belongs_to(cluster.context.store))
+    stored = next((one for one in objects if one.key is StateKey.CONFIG), None)
+    if observed.dynamic:
+        expects, addresses = writer.version(observed.dynamic), _addresses(observed)
+        yield StopWrites(reason=reason, cluster=observed.key.name, patch=patch, expects=expects, addresses=addresses)
+        yield Wait(reason="the role of the cluster changes", seconds=DURING_PAUSE)
+    elif stored is not None and not stored.is_copy and not isinstance(state.configuration, Unknown):
+        yield PatchObject(
+            reason=reason,
+            kind=stored.kind,
+            namespace=observed.key.namespace,
+            name=stored.name,
+            patch={"metadata": {"annotations": {"config": json.dumps(merged(state.configuration, patch))}}},
+            what="let the members return read-only",
+            uid=stored.uid,
+            resource_version=stored.resource_version,
+        )
 
 
 def start_hold(cluster: Cluster) -> Blocked | None:

@@ -41,6 +41,15 @@ def why_stopped(cluster: Cluster, hold: Hold, standby: Follower | None) -> str:
     )
 
 
+def why_replaced(observed: Observed, record: Record) -> str:
+    """Say why a cluster without ``spec.standby`` is read-only."""
+    own, other = f"{observed.key.name} -n {observed.key.namespace}", record.replaced_by
+    return (
+        f"{other} was promoted in the place of this cluster. To fix: save the rows that {other} lacks. Then pgherd "
+        f"demote {own} --follow {other} --force discards them here. To let both write, run pgherd promote {own} --force"
+    )
+
+
 def cannot_follow(cluster: Cluster) -> str:
     """Return why not even a forced demotion can work; empty if it can, or if the source does not answer.
 

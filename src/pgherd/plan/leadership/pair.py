@@ -9,15 +9,15 @@ from pgherd.desired.context import Context
 from pgherd.desired.patroni.standby_section import SECTION, standby_change
 from pgherd.facts.observed import Observed
 from pgherd.facts.recovery_review import is_reviewed
-from pgherd.facts.replication_reports import timestamp
-from pgherd.facts.run_state import needs_start
+from pgherd.facts.replication_reports import replication_report, timestamp
+from pgherd.facts.run_state import has_members, needs_start
 from pgherd.facts.source import Server, SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.leadership.replay_stop import requested_stop
 from pgherd.plan.leadership.right_to_write import Own, is_undecided
 from pgjobs.keys import SOURCE_IS_GONE
-from pgjobs.writer import ZERO, record_in
+from pgjobs.writer import ZERO, Successor, parse_second_writer, record_in
 
 DURING_PAUSE, BEFORE_PAUSE, AFTER_HANDOVER, FOR_RIVAL = 0.5, 2.0, 5.0, 30.0
 """Seconds between two questions to the source, whose changes cause no event here."""
@@ -98,7 +98,27 @@ def own_state(observed: Observed, context: Context) -> Own | None:
         stops_early=bool(requested_stop(observed)),
         is_rival_reviewed=record is not None and is_reviewed(observed, timestamp(record.promoted_at)),
         received=(observed.leader.position or 0) if observed.leader is not None else 0,
+        successors=_successors(observed),
     )
+
+
+def _successors(observed: Observed) -> tuple[Successor, ...]:
+    """Return those of the same operator, and the one that has told the primary by a connection."""
+    known = (one for one in observed.followers if one.has_same_data and not (one.is_standby or one.is_reviewed))
+    found = tuple(Successor(one.key.name, one.record.promoted_at) for one in known if one.record.replaces)
+    report = replication_report(observed.leader.member) if observed.leader is not None else None
+    return (*found, parse_second_writer(report.second_writer)) if report and report.second_writer else found
+
+
+def stored_state(observed: Observed) -> Own | None:
+    """Return the rule's view of a cluster whose members do not answer, but may return; None if it is unknown."""
+    state, resource = observed.known_state, observed.resource
+    stored, lock = state.configuration, next(iter(state.locks), None)
+    if resource is None or isinstance(stored, Unknown) or not has_members(observed.statefulset, observed.pods):
+        return None
+    is_standby, synchronous = bool(stored.get(SECTION)), (lock.synchronous_standbys if lock else None) or ()
+    own = Own(resource.metadata.uid, is_standby, not is_standby, record_in(stored), state.lock_holder)
+    return own._replace(synchronous=synchronous, successors=_successors(observed))
 
 
 def stopped_state(observed: Observed, context: Context) -> Own | None:
@@ -114,7 +134,8 @@ def stopped_state(observed: Observed, context: Context) -> Own | None:
     if isinstance(stored, Unknown) and not observed.volumes.retained:
         return None
     is_standby = not wants_writes if isinstance(stored, Unknown) else bool(stored.get(SECTION))
-    return Own(resource.metadata.uid, is_standby, wants_writes, None, source_uid=observed.source_cluster.uid)
+    record = None if isinstance(stored, Unknown) else record_in(stored)
+    return Own(resource.metadata.uid, is_standby, wants_writes, record, source_uid=observed.source_cluster.uid)
 
 
 def must_ask(observed: Observed, context: Context) -> bool:

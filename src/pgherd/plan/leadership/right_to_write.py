@@ -9,6 +9,8 @@ where its own writes have stopped. The first matching row applies, and the last 
 ========================  ====================================================  =================================
 State                     Condition                                             Action
 ========================  ====================================================  =================================
+Primary                   A standby was promoted in its place during a          Stop writing, and follow no
+                          silence, and this cluster not afterwards.             source.
 Primary with ``standby``  The source follows and does not claim. This primary   Demote. Name itself, without an
                           has the source's end.                                 end.
 Demoted, without an end   The last primary or its synchronous replicas answer.  Record the highest position.
@@ -49,7 +51,7 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from pgherd.facts.source import Alive, Follower, Server, Silent, Source, SourceServer, Stopped
-from pgjobs.writer import SILENCE, ZERO, End, Position, Record, binding_end
+from pgjobs.writer import SILENCE, ZERO, End, Position, Record, Successor, binding_end
 
 
 class Own(NamedTuple):
@@ -73,10 +75,14 @@ class Own(NamedTuple):
     is_rival_reviewed: bool = False
     received: int = 0
     """The WAL position that the leader reports through Patroni."""
+    successors: Sequence[Successor] = ()
+    """The standbys that are known to have been promoted during a silence of this cluster."""
 
 
 class Action(Enum):
     KEEP_ROLE = auto()
+    STOP_WRITES = auto()
+    """Become a standby of no source, which keeps every row readable."""
     DEMOTE = auto()
     HAND_OVER = auto()
     PROMOTE = auto()
@@ -124,11 +130,18 @@ def may_start(own: Own, standbys: Sequence[Follower]) -> tuple[Hold, Follower | 
     following = [one for one in standbys if one.is_standby]
     if not own.is_standby:
         for one in standbys:
-            if not one.is_standby and one.record.rival and not (own.wants_writes and one.is_reviewed):
+            is_later = one.record.rival and _prevails(one.record.promoted_at, own)
+            if is_later and not one.is_standby and not (own.wants_writes and one.is_reviewed):
                 return Hold.REPLACED, one
         if not own.wants_writes and all(one.record.cluster != own.source_uid for one in following):
             return Hold.NO_SUCCESSOR, None
     return next(((Hold.UNNOTICED, one) for one in following if _may_be_promoted(one)), None)
+
+
+def _prevails(promoted_at: int, own: Own) -> bool:
+    """True unless this cluster was promoted after that time. In a tie, both stop, and the user chooses."""
+    record = own.record if own.record is not None and own.record.cluster == own.uid else Record(own.uid)
+    return promoted_at > 0 and promoted_at >= record.promoted_at
 
 
 def _may_be_promoted(standby: Follower) -> bool:
@@ -160,6 +173,9 @@ def decide(own: Own, source: Source, now: int) -> Decision:
     record = _own_record(own, source)
     if own.is_standby:
         return _as_standby(own, record, leader, source, now)
+    if later := next((one for one in own.successors if _prevails(one.promoted_at, own)), None):
+        stopped = _demoted(record)._replace(holder="", end=None, replaced_by=later.name)
+        return Decision(Action.STOP_WRITES, stopped._replace(witnesses=_witnesses(own)))
     if own.record is not None:
         record = _of_primary(own, record, leader, source)
     action = Action.KEEP_ROLE if own.wants_writes else _demotion(leader, source)
@@ -167,14 +183,15 @@ def decide(own: Own, source: Source, now: int) -> Decision:
         # Patroni demotes before it reloads. Without a record, the source would not wait for a handover.
         return Decision(Action.AWAIT_DEMOTION, record._replace(holder=own.uid))
     if action is Action.DEMOTE:
-        return Decision(action, _demoted(record)._replace(end=None, witnesses=(own.leader, *own.synchronous)))
+        return Decision(action, _demoted(record)._replace(end=None, witnesses=_witnesses(own)))
     return Decision(action, record if own.record is not None else None)
 
 
 def forced_promotion(own: Own, source: Source, now: int) -> Record:
-    """Return the record for a user who accepts two writers, and a primary that lacks commits."""
+    """Return the record for a user who accepts a primary that lacks commits. Beside a live source, that is a fork."""
     record = _promoted(own, _own_record(own, source), source, ZERO)
-    return record._replace(rival=own.source_address, promoted_at=now) if own.source_address else record
+    replaces = bool(own.source_address) and isinstance(source, Silent)
+    return record._replace(rival=own.source_address, promoted_at=now, replaces=replaces)
 
 
 def forced_demotion(own: Own, source: Source) -> Record:
@@ -204,8 +221,10 @@ def _of_primary(own: Own, record: Record, leader: Server | None, source: Source)
     if leader is not None and leader.accepts_writes:
         record = record._replace(end=ZERO, witnesses=())
         if isinstance(source, SourceServer):
-            is_settled |= source.follows or source.position.identifier != leader.position.identifier
-    return record._replace(rival="", promoted_at=0) if is_settled else record
+            # A promotion that the source has decided earlier may still arrive.
+            has_given_up = source.follows and not source.claims and not (source.record and source.record.asks)
+            is_settled |= has_given_up or source.position.identifier != leader.position.identifier
+    return record._replace(rival="", replaces=False) if is_settled else record
 
 
 def _demotion(leader: Server | None, source: Source) -> Action:
@@ -223,11 +242,18 @@ def _demotion(leader: Server | None, source: Source) -> Action:
     return Action.DEMOTE if source.follows else Action.AWAIT_FOLLOWER
 
 
+def _witnesses(own: Own) -> tuple[str, ...]:
+    return (own.leader, *own.synchronous) if own.leader else ()
+
+
 def _demoted(record: Record) -> Record:
     return Record(record.cluster, record.turn, record.cluster, partner=record.partner, consent=record.consent)
 
 
 def _as_standby(own: Own, record: Record, leader: Server | None, source: Source, now: int) -> Decision:
+    if record.replaced_by and own.source_address:
+        record = record._replace(replaced_by="")
+    own = own._replace(wants_writes=own.wants_writes and not record.replaced_by)
     record = _with_request(own, record, source, now)
     if leader is None and record.asks and record.end == ZERO and not isinstance(source, SourceServer):
         # Nothing needs to be compared. A standby of an archive may even lack the password of its own superuser.

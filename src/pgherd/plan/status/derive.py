@@ -31,6 +31,7 @@ from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.diagnosis import cause, causes_of_all, state, why_missing, why_no_leader
 from pgherd.plan.image_warnings import FILES_MISSING
+from pgherd.plan.leadership.cures import why_replaced
 from pgherd.plan.leadership.election import describe_election
 from pgherd.plan.leadership.only_standby import commits_need_standby
 from pgherd.plan.leadership.replay_stop import replay_state
@@ -64,6 +65,7 @@ from pgherd.plan.stranded import describe_emptiness, describe_stranded, describe
 from pgherd.plan.upkeep import closed_gate, misordered_indexes
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 from pgherd.plan.volumes.loss import GONE
+from pgjobs.writer import record_in
 
 __all__ = ["LISTED_STEPS", "Status", "StatusFacts", "derive_status", "same"]
 
@@ -283,6 +285,9 @@ def _writable(facts: StatusFacts, primary: Instance) -> DerivedCondition:
             "To fix: turn off spec.patroni.synchronous_mode_strict, or raise spec.numberOfInstances"
         )
         return DerivedCondition(kind, False, Reason.NO_STANDBY, message)
+    if (record := record_in(observed.dynamic)) is not None and record.replaced_by and _is_standby(facts, primary):
+        message = f"{primary.name} is read-only: {why_replaced(observed, record)}"
+        return DerivedCondition(kind, False, Reason.REPLACED, message)
     volume = data_volume(primary.member)
     if volume is not None and volume.read_only:
         message = f"{primary.name} is read-only: {why_read_only(observed, primary)}"

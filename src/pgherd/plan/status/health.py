@@ -128,7 +128,13 @@ def _errors(facts: StatusFacts, conditions: Conditions) -> Iterator[str]:
     """Yield the known errors. Waiting for a volume or a node is none, and a silent node may be rebooting."""
     yield from facts.failures
     ready = conditions[ConditionType.READY]
-    if ready.reason in (Reason.READ_ONLY, Reason.NO_STANDBY, Reason.SWITCH_INCOMPLETE, Reason.OBJECT_MISSING):
+    if ready.reason in (
+        Reason.READ_ONLY,
+        Reason.NO_STANDBY,
+        Reason.SWITCH_INCOMPLETE,
+        Reason.REPLACED,
+        Reason.OBJECT_MISSING,
+    ):
         yield ready.message
     for instance in facts.observed.instances:
         is_away = instance.lost or instance.is_unresponsive or instance.terminating

@@ -18,7 +18,7 @@ from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.replication_faults import explain
 from pgherd.plan.status.facts import StatusFacts
 from pgjobs.replication import Mode, Stage
-from pgjobs.writer import record_in
+from pgjobs.writer import parse_second_writer, record_in
 
 KIND = ConditionType.REPLICATING
 _FAULTS: Mapping[str, Reason] = {
@@ -39,6 +39,8 @@ def replication_conditions(facts: StatusFacts) -> Iterator[DerivedCondition]:
     if conflict := _two_writers(facts, member):
         yield DerivedCondition(KIND, False, Reason.TWO_WRITERS, conflict)
         return
+    if (record := record_in(facts.observed.dynamic)) is not None and record.replaced_by:
+        return  # it follows no source, and Ready says why
     members = len(facts.observed.instances) if facts.desired is None else facts.desired
     if members == 0 or not (members > 1 or is_standby or replication_fault(member)):
         return
@@ -65,7 +67,8 @@ def _two_writers(facts: StatusFacts, leader: Member | None) -> str:
         command = review_command(observed.key, timestamp(record.promoted_at)) if record and record.rival else ""
         if_meant = f"run {command}" if command and not facts.context.is_standby else "remove spec.standby"
     elif report is not None and report.second_writer:
-        other, if_meant = report.second_writer, f"see the status of {report.second_writer}"
+        other = parse_second_writer(report.second_writer).name
+        if_meant = f"see the status of {other}"
     else:
         return ""
     return (

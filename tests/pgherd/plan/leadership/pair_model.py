@@ -23,7 +23,7 @@ from pgherd.facts.source import Alive, Follower, Server, Silent, Source, SourceC
 from pgherd.facts.workloads import StatefulSet
 from pgherd.plan.leadership.right_to_write import Action, Own, decide, is_undecided, may_start
 from pgjobs.keys import STARTING
-from pgjobs.writer import SILENCE, End, Position, Record, may_promote, may_rewind
+from pgjobs.writer import SILENCE, End, Position, Record, Successor, may_promote, may_rewind
 
 SOUND, BROKEN, LOST = "sound", "stream broken", "site unreachable"
 UNASKABLE = {"login refused": Alive("refused"), "only the archive reachable": Silent("no route", may_archive=True)}
@@ -31,6 +31,7 @@ LINK_FAULTS = (BROKEN, *UNASKABLE, LOST)
 FAULTS = (*LINK_FAULTS, "down", "leaderless", "lagging leader", "operator replaced")
 GUARDS = ("conditional patch", "promotion", "rewind")
 ROWS = (
+    "successor",
     "start mark",
     "stopped source",
     "noted stop",
@@ -84,6 +85,10 @@ class Cluster(NamedTuple):
     @property
     def state(self) -> RunState:
         return _run_state(self.wants_members, self.health not in (STOPPED, DELETED), self.is_marked)
+
+    @property
+    def is_replaced(self) -> bool:
+        return self.told.record is not None and bool(self.told.record.replaced_by)
 
     @property
     def has_rival(self) -> bool:
@@ -201,7 +206,10 @@ class Pair:
             }
             standbys = [one] if all(row in self.rows or not applies for row, applies in unseen.items()) else []
         wants_writes = me.wants_writes or "no successor" not in self.rows
-        return may_start(Own(me.name, me.told.is_standby, wants_writes, None, source_uid=other.name), standbys) is None
+        return (
+            may_start(Own(me.name, me.told.is_standby, wants_writes, me.told.record, source_uid=other.name), standbys)
+            is None
+        )
 
     def _operator(self, world: World, me: Cluster, other: Cluster) -> Iterator[Move]:
         for slot, patch in (("patch", me.patch), ("late", me.late)):
@@ -238,7 +246,7 @@ class Pair:
                 yield "releases the lock", {"wal": me.best}, {}
         elif _streams(me, other, world.link):
             yield "streams", {"wal": _further(me.wal, other.wal), "best": _further(me.best, other.wal)}, {}
-        elif not me.is_primary and other.writes and world.link == SOUND and is_rewindable:
+        elif not (me.is_primary or me.is_replaced) and other.writes and world.link == SOUND and is_rewindable:
             yield "is rewound", {"wal": other.wal, "best": other.wal}, {}
         is_followed = me.writes and not me.told.is_standby and _streams(other, me, world.link)
         if world.note and is_followed and me.wal.reaches(other.best.end) and not other.patch and not other.late:
@@ -268,8 +276,12 @@ class Pair:
         if world.link == LOST:
             return all(one.writes for one in (a, b) if one.wants_writes)
         pairs = ((a, b), (b, a))
-        if world.note and any(one.writes and (two.writes or not one.wal.reaches(two.best.end)) for one, two in pairs):
-            return True  # both keep their rows until the user chooses
+        if a.writes and b.writes:
+            return False
+        if a.is_replaced and b.is_replaced:
+            return True
+        if any(one.writes and (two.is_replaced or not one.wal.reaches(two.best.end)) for one, two in pairs):
+            return bool(world.note) or a.is_replaced or b.is_replaced  # both keep their rows until the user chooses
         if a.wants_writes and b.wants_writes:
             return a.writes != b.writes and a.wal == b.wal
         has_all = all(one.wal.reaches(commit) for one in (a, b) for commit in world.commits)
@@ -302,6 +314,11 @@ def _real_rule(me: Cluster, other: Cluster, link: str, now: int, rows: tuple[str
     leader = BEST if me.wal == me.best else LAGGING
     own = Own(me.name, me.told.is_standby, me.wants_writes, me.told.record, leader, source_address=other.name)
     own = own._replace(consent=me.consent, received=me.wal.lsn)
+    if me.is_replaced and me.wants_writes:
+        own = own._replace(source_address="")
+    theirs = other.told.record
+    if "successor" in rows and link != LOST and other.has_rival and theirs.replaces:
+        own = own._replace(successors=[Successor(other.name, theirs.promoted_at)])
     source: Source = NOT_ASKED
     if is_undecided(own):
         servers = {BEST: Server(me.best, False, me.best.lsn), leader: Server(me.wal, me.is_primary, me.wal.lsn)}
@@ -310,8 +327,10 @@ def _real_rule(me: Cluster, other: Cluster, link: str, now: int, rows: tuple[str
     if action is Action.SWITCH_OVER:
         yield "switches to its best member", {"wal": me.best}, {}
     if record is not None:  # the model has no clock
-        record = record._replace(silent_since=record.silent_since and 0, promoted_at=0)
-    is_standby = {Action.DEMOTE: True, Action.PROMOTE: False}.get(action, me.told.is_standby)
+        record = record._replace(silent_since=record.silent_since and 0)
+        if action is Action.PROMOTE and record.rival:
+            record = record._replace(promoted_at=1 + (theirs.promoted_at if theirs else 0))
+    is_standby = {Action.DEMOTE: True, Action.STOP_WRITES: True, Action.PROMOTE: False}.get(action, me.told.is_standby)
     if (result := Configuration(is_standby, record)) != me.told:
         note = "excused" if action is Action.PROMOTE and link == LOST else ""
         note = "needless" if action is Action.DEMOTE and not _streams(other, me, link) else note
@@ -349,7 +368,7 @@ def _streams(me: Cluster, source: Cluster, link: str) -> bool:
     """True if the receiver is connected. PostgreSQL also allows that if it is ahead of a source in recovery."""
     fits = source.wal.reaches(me.wal.end) or (not source.is_primary and me.wal.reaches(source.wal.end))
     is_up = me.health == source.health == "up"
-    return fits and is_up and link == SOUND and me.told.is_standby and not me.is_primary
+    return fits and is_up and link == SOUND and me.told.is_standby and not (me.is_primary or me.is_replaced)
 
 
 def _further(own: Position, offered: Position) -> Position:

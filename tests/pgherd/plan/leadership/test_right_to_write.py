@@ -43,7 +43,12 @@ def test_each_guard_is_needed(guard: str, fault: str, problem: str) -> None:
     assert search(Pair((fault,), guards=others)).problem.startswith(problem)
 
 
-@pytest.mark.parametrize("row", ROWS)
+def test_a_source_that_returns_would_write_forever_if_it_did_not_learn_of_its_successor() -> None:
+    others = tuple(one for one in ROWS if one != "successor")
+    assert search(Pair((LOST,), edits=1, rows=others)).problem.startswith("the goal is unreachable")
+
+
+@pytest.mark.parametrize("row", [one for one in ROWS if one != "successor"])
 def test_each_row_about_stops_is_needed(row: str) -> None:
     others = tuple(one for one in ROWS if one != row)
     problem = search(Pair(faults=0, edits=2, stops=4, rows=others)).problem

@@ -32,13 +32,15 @@ FOLLOWS = {"standby": {"standby_host": KEY.name}}
 PROMOTED = Record("b", holder="b", partner=OWN, rival=f"{KEY.name}:5432", promoted_at=60)
 
 
-def other_cluster(spec, *, replicas=1, is_marked=False, stored=WRITABLE, annotations=None, end=1000):
+def other_cluster(  # noqa: PLR0913
+    spec, *, namespace=KEY.namespace, replicas=1, is_marked=False, stored=WRITABLE, annotations=None, end=1000
+):
     """Return caches with the other cluster. Its pod is pending, so nothing but its run state shows that it lives."""
     caches = Caches()
 
     def add(kind, name, annotations=None, uid="", **content):
         labels = {"cluster-name": OTHER}
-        metadata = {"name": name, "namespace": KEY.namespace, "uid": uid, "resourceVersion": "1", "labels": labels}
+        metadata = {"name": name, "namespace": namespace, "uid": uid, "resourceVersion": "1", "labels": labels}
         body = {"metadata": metadata | {"annotations": annotations or {}}, **content}
         caches.store(kind).put(msgspec.json.decode(msgspec.json.encode(body), type=kind.view))
 
@@ -97,7 +99,7 @@ def start(stop, caches, spec=None, stored=WRITABLE, **observed):
     """Return what holds back the start of the stopped cluster; None if it gets a member."""
     spec = {"numberOfInstances": 1, **(spec or {})}
     cluster = make_cluster([], spec=spec, was=spec | stop)
-    found = tuple(followers(caches, cluster.observed, cluster.config))
+    found = tuple(followers(caches, cluster.observed))
     state, source = PatroniState(configuration=stored), SourceCluster(uid="b" if "standby" in spec else "")
     made = plan_cluster(seeing(cluster, patroni_state=state, source_cluster=source, followers=found, **observed))
     held = next((one for one in made.blocked if one.what == START), None)
@@ -117,6 +119,11 @@ def test_a_source_does_not_start_beside_a_promoted_standby_in_any_state(stop, is
     held = start(stop, other_cluster(stop if is_stopped else {}, stored=as_patch(PROMOTED), **objects))
     assert held.needs_user
     assert held.because.endswith(f"postgresql acid-b {RECOVERY_REVIEWED}=1970-01-01T00:01:00Z")
+
+
+@STOPS
+def test_a_record_in_another_namespace_holds_nothing_back_without_proof_of_the_data(stop):
+    assert start(stop, other_cluster({}, namespace="theirs", stored=as_patch(PROMOTED))) is None
 
 
 @STOPS

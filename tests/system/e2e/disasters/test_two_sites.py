@@ -9,7 +9,7 @@ import pytest
 
 from pgjobs.keys import SOURCE_IS_GONE
 from tests.support.host.releases import VERSION_0_3
-from tests.support.platform.clusters import SYNCHRONOUS, Cluster
+from tests.support.platform.clusters import SYNCHRONOUS, Cluster, plain
 from tests.support.platform.disasters import delete_volumes, excuse_lost_volumes, power_cut
 from tests.support.platform.platforms import Platform, eventually, platform, signal_all
 from tests.support.platform.sites import NAME, Application, switch, two_sites, wait_for
@@ -19,6 +19,7 @@ from tests.system.e2e.commands import command
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("faults")]
 
 IN_RECOVERY = "SELECT pg_is_in_recovery()"
+PLACES = "SELECT string_agg(place, ',' ORDER BY place) FROM orders"
 
 
 def execute(cluster: Cluster, *statements: str) -> None:
@@ -81,30 +82,54 @@ def test_a_source_that_writes_to_its_archive_is_alive(shared: Platform, new_clus
         wait_for(standby, "accepts writes", "Ready")
 
 
-def test_a_promoted_standby_keeps_its_rows_when_its_source_returns(
-    shared: Platform, new_cluster: Callable[[], Cluster]
-) -> None:
-    source = new_cluster().create(numberOfInstances=1)
-    source.wait_settled(members=1)
+def test_a_source_of_the_same_operator_returns_read_only(shared: Platform, new_cluster: Callable[[], Cluster]) -> None:
+    source, standby = new_cluster(), new_cluster()
+    shared.api.call("POST", source.resources, plain(source.name))
+    source.wait_settled(members=2)
+    execute(source, "CREATE TABLE orders AS SELECT 'both' AS place")
     section = {"standby_host": source.name}
-    standby = new_cluster().create(numberOfInstances=1, standby=section)
+    shared.api.call("POST", standby.resources, plain(standby.name, numberOfInstances=1, standby=section))
     standby.wait_settled(members=1)
-    source.change(hibernated=True)
-    eventually(lambda: not source.pods(), "the source has stopped")
-    command(shared, "promote", standby.name)
-    standby.change(standby=section)  # Git takes the edit back
-    execute(standby, "CREATE TABLE only_here AS SELECT 1")
+    timeline = source.timeline()
+    with power_cut(shared, source):
+        command(shared, "promote", standby.name)
+        execute(standby, "INSERT INTO orders VALUES ('standby')")
+        eventually(
+            lambda: "standby_cluster" in str(source.children("endpoints") | source.children("configmaps")), "told"
+        )
+    wait_for(source, f"is read-only: {standby.name} was promoted in the place of this cluster", "Ready")
+    assert eventually(lambda: (source.ask(IN_RECOVERY), source.ask(PLACES)), "it answers") == (True, "both")
+    assert source.ask("SELECT timeline_id FROM pg_control_checkpoint()") == timeline, "it has never been promoted"
 
-    source.change(hibernated=False)
-    wait_for(standby, "has never followed")
-    wait_for(standby, f"this cluster and {source.name} both accept writes", "Replicating")
-    wait_for(source, f"this cluster and {standby.name} both accept writes", "Replicating")
-    assert standby.ask("SELECT NOT pg_is_in_recovery() FROM only_here") is True
+    command(shared, "demote", source.name, "--follow", standby.name, "--force")
+    eventually(lambda: source.ask(PLACES) == "both,standby", "the source follows")
+    wait_for(source, "is the standby leader", "Ready")
 
-    standby.change(standby=None)
-    wait_for(standby, "kubectl annotate", "Replicating")
-    standby.annotate(*standby.condition("Replicating")["message"].split()[-1].split("="))
-    eventually(lambda: not source.condition("Replicating") and not standby.condition("Replicating"), "both are told")
+
+def test_a_source_of_another_operator_stops_its_writes_until_the_user_forks() -> None:
+    with two_sites(numberOfInstances=1) as ((here, source), (there, standby)):
+        execute(source, "CREATE TABLE orders AS SELECT 'both' AS place")
+        eventually(lambda: standby.ask("SELECT to_regclass('orders') IS NOT NULL"), "the standby has the table")
+        with power_cut(here, source):
+            command(there, "promote", standby.name)
+            execute(standby, "INSERT INTO orders VALUES ('standby')")
+            there.operator.stop()
+        eventually(lambda: source.ask(IN_RECOVERY) is False, "the source returns, and nobody has told it")
+        execute(source, "INSERT INTO orders VALUES ('source')")
+        there.operator.start()
+        wait_for(source, f"pgherd promote {source.name} -n {here.api.namespace} --force", "Ready")
+        assert eventually(lambda: (source.ask(IN_RECOVERY), source.ask(PLACES)), "it answers") == (True, "both,source")
+        assert (standby.ask(IN_RECOVERY), standby.ask(PLACES)) == (False, "both,standby")
+
+        command(here, "promote", source.name, "--force")
+        wait_for(standby, "kubectl annotate", "Replicating")
+        wait_for(source, f"this cluster and {standby.name} both accept writes", "Replicating")
+        execute(source, "INSERT INTO orders VALUES ('fork')")
+        standby.annotate(*standby.condition("Replicating")["message"].split()[-1].split("="))
+        eventually(
+            lambda: not source.condition("Replicating") and not standby.condition("Replicating"), "both are told"
+        )
+        assert (source.ask(IN_RECOVERY), source.ask(PLACES)) == (False, "both,fork,source")
 
 
 def test_a_standby_keeps_the_rows_that_its_source_has_lost() -> None:
