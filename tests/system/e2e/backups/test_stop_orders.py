@@ -6,9 +6,10 @@ import os
 
 import pytest
 
+from tests.support.host.polling import PATIENCE
 from tests.support.host.releases import VERSION_0_4
 from tests.support.platform.platforms import ON_KUBERNETES, platform
-from tests.system.e2e.backups.stop_orders import judge, order_of
+from tests.system.e2e.backups.stop_orders import HIBERNATE, PROMOTE, SOURCE, STANDBY, WAKE, Step, judge, order_of
 from tests.system.e2e.interruptions.verdicts import TwoWriters
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
@@ -27,7 +28,8 @@ def test_the_standby_takes_over_with_every_row(seed: int) -> None:
 @pytest.mark.skipif(ON_KUBERNETES, reason="only localkube runs a release")
 def test_the_judge_finds_the_second_writer_of_0_4_0() -> None:
     """That version starts a source beside its promoted standby."""
+    steps = [Step(*one, PATIENCE) for one in ((HIBERNATE, SOURCE), (PROMOTE, STANDBY), (WAKE, SOURCE))]
     with platform(release=VERSION_0_4) as place:
         place.operator.start()
         with pytest.raises(TwoWriters):
-            judge(place, order_of(9))
+            judge(place, steps)
