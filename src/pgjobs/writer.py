@@ -2,7 +2,7 @@
 
 It is the parameter ``pgherd.writer`` in Patroni's dynamic configuration. So it changes in one patch with the cluster's
 role, every member has it, and the other cluster reads it with ``SHOW``. Only the cluster's own operator writes it
-(:mod:`pgherd.plan.leadership.right_to_write`). Pods apply :func:`may_promote` and :func:`may_rewind`.
+(:mod:`pgherd.plan.pair.right_to_write`). Pods apply :func:`may_promote` and :func:`may_rewind`.
 
 A cluster that has never been a standby has no record.
 """

@@ -38,7 +38,6 @@ from pgherd.act.releases import confirm_release
 from pgherd.errors import NotLeading, PgherdError
 from pgherd.patroni.client import Members
 from pgherd.plan.check_steps import CheckTemplate
-from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
 from pgherd.plan.databases.rotation_steps import DrawLogin
@@ -63,6 +62,7 @@ from pgherd.plan.operations.steps import (
     TakeOver,
 )
 from pgherd.plan.plan import Plan, Section
+from pgherd.plan.poolers.settings import ConfigurePooler
 from pgherd.plan.steps import (
     Adopt,
     Apply,

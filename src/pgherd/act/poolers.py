@@ -29,7 +29,7 @@ from pgherd.facts.poolers import LABEL, Gate, gates_of
 from pgherd.facts.secret import Secret
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS
-from pgherd.plan.children.pooler_settings import WRITABLE, ConfigurePooler
+from pgherd.plan.poolers.settings import WRITABLE, ConfigurePooler
 
 logger = logging.getLogger(__name__)
 

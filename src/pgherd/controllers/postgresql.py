@@ -64,7 +64,7 @@ from pgherd.observe.trials import Trials
 from pgherd.plan.deletion.only_copy import keeps_data
 from pgherd.plan.deletion.tear_down import UNMANAGED, describe_kept
 from pgherd.plan.plan import Plan, Section
-from pgherd.plan.restored_secrets import original_namespace, plan_restored_secrets
+from pgherd.plan.secrets.restored_secrets import original_namespace, plan_restored_secrets
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
 from pgjobs.keys import ROLLING_UPDATE_FLAG
 

@@ -21,7 +21,7 @@ from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
 from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.kube.queue import Queue
-from pgherd.plan.leadership.pair import poll_interval
+from pgherd.plan.pair.observation import poll_interval
 from pgherd.planning.passes import PlannedPass
 
 logger = logging.getLogger(__name__)

@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from pgherd.errors import DatabaseError, Unreachable
 from pgherd.facts.key import Key
-from pgherd.plan.leadership.pair import has_second_writer
+from pgherd.plan.pair.observation import has_second_writer
 from pgherd.planning.passes import PlannedPass
 from pgherd.postgres.connection import Address, connect
 from pgjobs.writer import SECOND_WRITER, Successor, record_in

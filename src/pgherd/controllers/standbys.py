@@ -1,6 +1,6 @@
 """Finds the standby clusters that need a pass because their source stops or starts.
 
-They store the source's position (:mod:`pgherd.plan.leadership.source_position`), and must do so before anyone deletes
+They store the source's position (:mod:`pgherd.plan.pair.source_position`), and must do so before anyone deletes
 that source. A standby that does not stream has no change of its own that would start a pass.
 
 The clusters of a pair also need one when the other changes its role or its slots, or is deleted.

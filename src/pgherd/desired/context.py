@@ -76,7 +76,7 @@ class Context:
         role name → ``Kind/name`` of another controller of its Secret. pgherd neither owns nor rotates that Secret.
     ``contested_namespaces``, ``missing_consents``
         other namespaces that receive Secrets: those where another cluster wants the same names, and warnings about
-        those that have not consented (:mod:`pgherd.plan.secret_access`).
+        those that have not consented (:mod:`pgherd.plan.secrets.secret_access`).
     ``infrastructure_roles``
         by role name; each has a password (spec api 4.3). ``infrastructure_roles_unread`` says why there may be more.
     ``teams``

@@ -1,6 +1,6 @@
 """The consumers of a cluster's WAL: standby clusters, subscribers and other programs that stream from its leader.
 
-While a cluster stops, they are recorded on the claim of member 0 (:mod:`pgherd.plan.volumes.consumers`).
+While a cluster stops, they are recorded on the claim of member 0 (:mod:`pgherd.plan.stopping.consumers`).
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The members' data volumes: the names of their claims, and which of them has the newest data.
 
 The operator cannot inspect a volume without starting PostgreSQL on it. So the last leader's claim gets a :class:`Mark`
-before that member stops (:mod:`pgherd.plan.volumes.last_leader`).
+before that member stops (:mod:`pgherd.plan.stopping.last_leader`).
 
 Only this module uses the annotations of a mark. They must not change: users are told to remove them, and an
 operator of an earlier version must still understand them after a downgrade. Those operators wrote subsets

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 
 class MovedSlot(NamedTuple):
-    """Where Patroni's slots differ from the manifest (:mod:`pgherd.plan.leadership.moved_slot`)."""
+    """Where Patroni's slots differ from the manifest (:mod:`pgherd.plan.pair.moved_slot`)."""
 
     dropped: str = ""
     """A slot of the manifest whose standby is now this cluster's source."""

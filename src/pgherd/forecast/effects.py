@@ -23,7 +23,6 @@ from pgherd.forecast.members import promote_member, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created, finished_pod
 from pgherd.forecast.world import World
 from pgherd.plan.check_steps import CheckTemplate
-from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
 from pgherd.plan.children.service_account import SHARED_KINDS
 from pgherd.plan.databases.access_steps import AdmitToPublicSchema
@@ -51,6 +50,7 @@ from pgherd.plan.operations.steps import (
     SubmitJob,
     TakeOver,
 )
+from pgherd.plan.poolers.settings import ConfigurePooler
 from pgherd.plan.steps import (
     Adopt,
     Apply,

@@ -32,10 +32,10 @@ from pgherd.forecast.simulation import settle
 from pgherd.forecast.world import PASS, World
 from pgherd.plan.disturbance import Pass
 from pgherd.plan.leadership.candidates import maximum_lag
-from pgherd.plan.leadership.pair import role_change, source_name
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.members.rolling_update import trouble_of
 from pgherd.plan.operations.steps import is_bookkeeping
+from pgherd.plan.pair.observation import role_change, source_name
 from pgherd.plan.plan import Blocked, Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply, Impact, Step, Wait

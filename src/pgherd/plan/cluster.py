@@ -24,8 +24,8 @@ from pgherd.plan.comparison.last_working import with_working_template
 from pgherd.plan.comparison.managed_keys import with_record
 from pgherd.plan.comparison.no_data import with_no_data
 from pgherd.plan.comparison.template import with_change, with_digest, with_made_for
-from pgherd.plan.previous_secrets import PreviousSecrets, previous_secrets, with_previous_names
-from pgherd.plan.secret_access import with_contested
+from pgherd.plan.secrets.previous_secrets import PreviousSecrets, previous_secrets, with_previous_names
+from pgherd.plan.secrets.secret_access import with_contested
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import STORE_MOVING
 

@@ -29,15 +29,15 @@ from pgherd.facts.services import Service
 from pgherd.facts.view import fields
 from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.managed_keys import recorded
-from pgherd.plan.credentials import credential
 from pgherd.plan.effective.checks import effective_context
 from pgherd.plan.leadership.election import needs_parallel_start
-from pgherd.plan.leadership.moved_slot import moved_slot
-from pgherd.plan.previous_secrets import PreviousSecrets, previous_secrets
-from pgherd.plan.secret_access import SecretAccess
-from pgherd.plan.secret_logins import without_foreign_logins
+from pgherd.plan.pair.moved_slot import moved_slot
+from pgherd.plan.poolers.user_lists import user_lists
+from pgherd.plan.secrets.credentials import credential
+from pgherd.plan.secrets.previous_secrets import PreviousSecrets, previous_secrets
+from pgherd.plan.secrets.secret_access import SecretAccess
+from pgherd.plan.secrets.secret_logins import without_foreign_logins
 from pgherd.plan.takeover import was_taken_over
-from pgherd.plan.user_lists import user_lists
 from pgjobs.keys import UPGRADE_SCRIPT_REPORT
 
 

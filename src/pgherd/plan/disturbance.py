@@ -36,8 +36,6 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.operation_stages import SWITCHING_DATA
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.leadership.cluster_role import plan_cluster_role
-from pgherd.plan.leadership.pair import RoleChange, needs_source_archive, role_change
 from pgherd.plan.members.causes import pods_to_recreate
 from pgherd.plan.members.maintenance import plan_configuration, plan_restarts
 from pgherd.plan.members.node_drain import leader_must_leave, plan_node_drain
@@ -50,6 +48,8 @@ from pgherd.plan.members.statefulset import plan_pods
 from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.operations.cancellation import plan_cancellations
 from pgherd.plan.operations.operations import Turn, plan_operations, queue
+from pgherd.plan.pair.cluster_role import plan_cluster_role
+from pgherd.plan.pair.observation import RoleChange, needs_source_archive, role_change
 from pgherd.plan.plan import Blocked
 from pgherd.plan.releases import obstacle_to, released_by_scaling, why_not_remove
 from pgherd.plan.start_obstacles import why_not_stop

@@ -28,9 +28,6 @@ from pgherd.plan.children.event_streams import plan_event_streams
 from pgherd.plan.children.finished_jobs import plan_finished_jobs
 from pgherd.plan.children.network_policy import plan_network_policy
 from pgherd.plan.children.obsolete import plan_obsolete
-from pgherd.plan.children.pooler_annotations import plan_pooler_annotations
-from pgherd.plan.children.pooler_settings import plan_pooler_settings
-from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.children.server_certificate import plan_server_certificate
 from pgherd.plan.children.service_account import plan_account_role, plan_service_account
 from pgherd.plan.cluster import Cluster
@@ -56,8 +53,6 @@ from pgherd.plan.deletion.temporary_clone import plan_clone_expiry
 from pgherd.plan.disturbance import Pass
 from pgherd.plan.effective.follow_up import plan_verdicts
 from pgherd.plan.leadership.election import plan_election
-from pgherd.plan.leadership.replay_stop import plan_replay_stop
-from pgherd.plan.leadership.source_position import plan_source_position
 from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.admission import plan_admission
 from pgherd.plan.members.bootstrap import plan_bootstrap
@@ -71,7 +66,12 @@ from pgherd.plan.members.unbound_claims import plan_unbound_claims
 from pgherd.plan.operations.previous_data import plan_previous_data
 from pgherd.plan.operations.transfer import plan_transfers
 from pgherd.plan.operations.version import plan_version
+from pgherd.plan.pair.replay_stop import plan_replay_stop
+from pgherd.plan.pair.source_position import plan_source_position
 from pgherd.plan.plan import ROLE, Blocked, Plan, Section
+from pgherd.plan.poolers.annotations import plan_pooler_annotations
+from pgherd.plan.poolers.deployments import plan_poolers
+from pgherd.plan.poolers.settings import plan_pooler_settings
 from pgherd.plan.replica_reads import plan_replica_reads
 from pgherd.plan.slots import naming_client_slots
 from pgherd.plan.steps import Step, Wait

@@ -15,7 +15,6 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.workloads import PodDisruptionBudget
 from pgherd.plan import steps
 from pgherd.plan.check_steps import CheckTemplate
-from pgherd.plan.children.pooler_settings import ConfigurePooler
 from pgherd.plan.children.server_certificate import MakeCertificate
 from pgherd.plan.databases.initialization import InitializeDatabase, InstallHelpers
 from pgherd.plan.databases.rotation_steps import DrawLogin
@@ -24,6 +23,7 @@ from pgherd.plan.leadership.election import GrantLead
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.operations import steps as operation_steps
 from pgherd.plan.operations.steps import DeletePreviousData, ForOperation, RebuildMember, StartRestore, StartUpgrade
+from pgherd.plan.poolers.settings import ConfigurePooler
 from pgherd.plan.previous_data.decision import Cause, Deletion
 from pgherd.plan.previous_data.guard import why_kept, why_not_delete
 from pgherd.plan.previous_data.records import members_with_volumes, previous_copies

@@ -26,12 +26,12 @@ from pgherd.desired.streams.event_streams import desired_event_streams
 from pgherd.facts.observed import Observed
 from pgherd.facts.view import View
 from pgherd.plan.apply import is_foreign
-from pgherd.plan.children.pooler_settings import with_present_template
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import template_of
 from pgherd.plan.comparison.zalando_children import child_differences, keeps_its_spec, lost_fields, stale_owners
 from pgherd.plan.databases.secrets import is_mirror, without_content
 from pgherd.plan.members.zalando_statefulset import is_unmarked, pod_reasons, statefulset_differences, unmarked_pods
+from pgherd.plan.poolers.settings import with_present_template
 from pgherd.plan.steps import Adopt, Adoption, Manifest, PatchObject, Step
 from pgjobs.keys import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TAKEN_OVER, TEMPLATE_DIGEST
 

@@ -44,7 +44,6 @@ from pgherd.observe.needs import observe_needs
 from pgherd.observe.replication import observe_replication
 from pgherd.observe.source import observe_pair
 from pgherd.patroni.login import api_password
-from pgherd.plan import credentials
 from pgherd.plan.children.network_policy import open_port_warnings
 from pgherd.plan.children.service_account import account_role_warnings
 from pgherd.plan.cluster import Cluster
@@ -57,22 +56,23 @@ from pgherd.plan.deletion.tear_down import FINALIZER, plan_deletion
 from pgherd.plan.effective.checks import effective_context
 from pgherd.plan.effective.extensions import removed_extensions
 from pgherd.plan.effective.parameters import with_removed_limits
-from pgherd.plan.image_warnings import ignored_settings, image_warnings
-from pgherd.plan.leadership.pair import is_demoted, must_ask, source_address
-from pgherd.plan.load_balancer_warnings import load_balancer_warnings
 from pgherd.plan.members.template_check import asks_for_needs
+from pgherd.plan.pair.observation import is_demoted, must_ask, source_address
 from pgherd.plan.permissions import without_rights
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.pooler_warnings import pooler_warnings
-from pgherd.plan.previous_secrets import previous_secrets
-from pgherd.plan.secret_logins import without_foreign_logins
+from pgherd.plan.poolers.warnings import pooler_warnings
+from pgherd.plan.secrets import credentials
+from pgherd.plan.secrets.previous_secrets import previous_secrets
+from pgherd.plan.secrets.secret_logins import without_foreign_logins
 from pgherd.plan.status.derive import StatusFacts
 from pgherd.plan.status.only_copy import policy_warnings
 from pgherd.plan.status.recovery_reports import namesake_warnings
 from pgherd.plan.steps import Wait
 from pgherd.plan.tenants.warnings import tenant_warnings
 from pgherd.plan.volumes.class_warnings import storage_class_warnings
+from pgherd.plan.warnings.images import ignored_settings, image_warnings
+from pgherd.plan.warnings.load_balancers import load_balancer_warnings
 from pgherd.postgres.connection import Address
 from pgherd.postgres.passwords import draw_password
 

@@ -10,7 +10,7 @@ from pgherd.facts.refusals import Refusals
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import EVENTS, NAMESPACES
 from pgherd.observe.refusals import read_refusals
-from pgherd.plan.diagnosis import cause
+from pgherd.plan.explain.diagnosis import cause
 from pgherd.plan.status.derive import derive_status
 from tests.pgherd.plan.statuses import account, told
 from tests.pgherd.plan.worlds import KEY, LEADER, NOW, observed

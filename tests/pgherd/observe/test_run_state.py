@@ -11,7 +11,7 @@ ROOT = Path(pgherd.__file__).parent
 
 
 def test_only_the_run_state_says_whether_another_cluster_is_stopped() -> None:
-    files = [file for folder in ("observe", "controllers", "plan/leadership") for file in (ROOT / folder).rglob("*.py")]
+    files = [file for folder in ("observe", "controllers", "plan/pair") for file in (ROOT / folder).rglob("*.py")]
     own_definition = re.compile(r"\.(is_)?hibernated\b|number_of_instances|not \S+\.spec\.replicas")
     assert files
     assert [file.name for file in files if own_definition.search(file.read_text())] == []

@@ -13,7 +13,7 @@ from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.patroni.needed_parameters import InUse, lowered, still_needed
 from pgherd.facts.trials import TrialResults
 from pgherd.facts.unknown import Unknown
-from pgherd.plan.diagnosis import causes_of_all
+from pgherd.plan.explain.diagnosis import causes_of_all
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Impact
 from tests.pgherd.plan.statuses import conditions

@@ -34,7 +34,7 @@ from pgherd.observe.instances import instances
 from pgherd.observe.patroni_state import RESOURCES, object_name, read_patroni_state
 from pgherd.patroni.answers import view_of_pods
 from pgherd.patroni.reader import read_cluster, read_member
-from pgherd.plan.replication_faults import symptom
+from pgherd.plan.explain.replication_faults import symptom
 from pgjobs.server_versions import ServerVersion
 
 REACHABLE_WITHIN = 1.5

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pgdiagnosis.units import duration
 from pgherd.facts.members import Member
 from pgherd.facts.replication_reports import data_age, replication_report, timestamp
-from pgherd.plan.replication_faults import symptom
+from pgherd.plan.explain.replication_faults import symptom
 
 
 def describe_data(leader: Member | None, now: float) -> str:

@@ -13,7 +13,7 @@ from pgherd.facts.tenants import Answer, TenantReason
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
-from pgherd.plan.leadership.pair import has_second_writer
+from pgherd.plan.pair.observation import has_second_writer
 from pgherd.planning.passes import PlannedPass, is_deleting
 from pgherd.postgres.connection import Address
 

@@ -276,7 +276,7 @@ def _with_password(
     After a rotation, the Secret names another role that inherits from this one. This role keeps its password, because
     clients may still use it (spec lifecycle 4.5). During a rotation the next login is created first, and the current
     one is unchanged unless it is the same role. A name in ``taken`` is refused, because that role would get this
-    password. :mod:`pgherd.plan.secret_logins` protects the roles that are not desired.
+    password. :mod:`pgherd.plan.secrets.secret_logins` protects the roles that are not desired.
     """
     credential = ctx.credentials.get(role.name)
     if role.name in ctx.unusable_secrets:

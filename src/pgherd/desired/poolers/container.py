@@ -4,7 +4,7 @@ A sidecar also connects through the Service, so its clients reach the current pr
 
 With ``spec.connectionPooler.sidecar``, the Service selects the sidecars only while all members have one. The
 container is added before the Service switches to it, and removed after the Service switches away
-(:mod:`pgherd.plan.children.poolers`). Clients may connect through any member, and a failed member drops only the
+(:mod:`pgherd.plan.poolers.deployments`). Clients may connect through any member, and a failed member drops only the
 sessions that go through it.
 """
 

@@ -16,7 +16,7 @@ from pgherd.desired.streams.event_streams import stream_object_names
 from pgherd.facts.event_streams import FabricEventStream
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.publications import leftovers
-from pgherd.plan.secret_access import controller_of
+from pgherd.plan.secrets.secret_access import controller_of
 from pgherd.plan.steps import Delete, Step
 from pgjobs.keys import REPLACED_BY
 

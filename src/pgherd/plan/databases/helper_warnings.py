@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.facts.observed import Observed
-from pgherd.plan.upkeep import failed_work
+from pgherd.plan.explain.upkeep import failed_work
 from pgjobs.keys import INCOMPLETE_HELPERS
 
 

@@ -30,7 +30,7 @@ from pgherd.plan.apply import MISSING, plan_apply
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.rotation_steps import CopyPassword
 from pgherd.plan.plan import Blocked
-from pgherd.plan.secret_access import controller_of
+from pgherd.plan.secrets.secret_access import controller_of
 from pgherd.plan.steps import CreateSecret, Manifest, PatchObject, Step
 from pgjobs.keys import REPLACED_BY
 

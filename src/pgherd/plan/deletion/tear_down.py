@@ -7,12 +7,12 @@ start from stale state. The finalizer is removed last, so an interrupted deletio
 
 The leader's pod is deleted after the other pods are gone. Otherwise a replica would be promoted, and the newest data
 would no longer be on the volume marked for it. The wait for a pod on a dead node is limited, and so is that for
-standby clusters after a switchover (:mod:`pgherd.plan.volumes.consumers`).
+standby clusters after a switchover (:mod:`pgherd.plan.stopping.consumers`).
 
 A child must have our labels, and must either have an expected name or have been applied by pgherd. This includes the
 claims of members removed long ago, and excludes objects to which a user added our labels. Claims and Secrets stay for
 a new cluster with the same name if the configuration says so, or if they may have the only copy of the data
-(:mod:`pgherd.plan.deletion.only_copy`). The preparation for that runs first (:mod:`pgherd.plan.volumes.last_leader`).
+(:mod:`pgherd.plan.deletion.only_copy`). The preparation for that runs first (:mod:`pgherd.plan.stopping.last_leader`).
 
 Clusters with the same name can have Secrets in each other's namespaces (:mod:`pgherd.facts.secret_owner`). A Secret
 whose owner is uncertain is kept and reported.
@@ -51,11 +51,11 @@ from pgherd.plan.deletion.only_copy import keeps_data, label_claims
 from pgherd.plan.operations import transfer
 from pgherd.plan.operations.cancellation import release_operation
 from pgherd.plan.plan import Blocked, Plan, Section
-from pgherd.plan.secret_access import controller_of
+from pgherd.plan.secrets.secret_access import controller_of
 from pgherd.plan.steps import Delete, PatchObject, Step, Switchover, Wait
+from pgherd.plan.stopping.consumers import await_consumers, record_consumers
+from pgherd.plan.stopping.last_leader import awaits_member_0, before_deletion
 from pgherd.plan.store_steps import DeleteWithKeys
-from pgherd.plan.volumes.consumers import await_consumers, record_consumers
-from pgherd.plan.volumes.last_leader import awaits_member_0, before_deletion
 from pgjobs.free_name import record_name
 from pgjobs.keys import SECRET_CLUSTER
 

@@ -18,7 +18,7 @@ from typing import Any
 from pgherd.facts.members import Member, MemberRole, PatroniCluster
 from pgherd.facts.replication_reports import replication_fault
 from pgherd.facts.unknown import Unknown
-from pgherd.plan.replication_faults import symptom
+from pgherd.plan.explain.replication_faults import symptom
 from pgjobs.replication import Cause
 
 DEFAULT_MAXIMUM_LAG = 1048576

@@ -15,7 +15,7 @@ from pgherd.facts.election import election, is_unproven
 from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.diagnosis import state, why_missing
+from pgherd.plan.explain.diagnosis import state, why_missing
 from pgherd.plan.steps import Step, Wait
 from pgjobs.right_to_lead import Grant
 

@@ -36,7 +36,7 @@ from pgherd.facts.patroni_state import StateKey
 from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import is_written, made_for, template_of
-from pgherd.plan.diagnosis import cause
+from pgherd.plan.explain.diagnosis import cause
 from pgherd.plan.steps import Delete, PatchObject, Step, Wait
 from pgjobs.admission import copied_from, is_stamped, stamp
 from pgjobs.keys import COPY_OF, LAST_RESTORE

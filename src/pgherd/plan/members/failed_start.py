@@ -17,7 +17,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.pods import ContainerStatus, Pod
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import template_of
-from pgherd.plan.diagnosis import cause
+from pgherd.plan.explain.diagnosis import cause
 from pgherd.plan.steps import Manifest
 
 STEADY_AFTER = timedelta(seconds=20)

@@ -3,14 +3,14 @@
 Invariant: the leader and the desired number of healthy copies survive.
 
 Scaling up is immediate, except that members with retained data start before empty ones
-(:mod:`pgherd.plan.volumes.start_order`). Scaling down removes one member at a time, and a StatefulSet always removes
+(:mod:`pgherd.plan.stopping.start_order`). Scaling down removes one member at a time, and a StatefulSet always removes
 the highest ordinal. A leader that would be removed switches over first. No member is removed while the leader is
 unknown (spec lifecycle W-13), unless the cluster has never had data. If the members' data must be compared
 (:mod:`pgherd.plan.leadership.election`), removed members that still have a volume return for that.
 
 A missing StatefulSet is created large enough to adopt all existing pods. A cluster that hibernates or is scaled to
 zero first scales down to member 0, which then has every row
-(:mod:`pgherd.plan.volumes.last_leader`), and waits for standby clusters (:mod:`pgherd.plan.volumes.consumers`).
+(:mod:`pgherd.plan.stopping.last_leader`), and waits for standby clusters (:mod:`pgherd.plan.stopping.consumers`).
 """
 
 from __future__ import annotations
@@ -30,9 +30,9 @@ from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
-from pgherd.plan.volumes.consumers import await_consumers
+from pgherd.plan.stopping.consumers import await_consumers
+from pgherd.plan.stopping.start_order import members_with_data_first, starts_alone
 from pgherd.plan.volumes.last_copy import volumes_at_risk
-from pgherd.plan.volumes.start_order import members_with_data_first, starts_alone
 
 RECHECK = 10.0
 STILL_THERE = "the last removed member is still terminating"

@@ -15,19 +15,19 @@ from pgherd.plan.apply import difference, is_foreign, refuse_other_program, taki
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
-from pgherd.plan.leadership.cluster_role import start_hold
-from pgherd.plan.leadership.pair import needs_source_archive
 from pgherd.plan.members.scaling import Scale
 from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.members.zalando_statefulset import statefulset_differences
+from pgherd.plan.pair.cluster_role import start_hold
+from pgherd.plan.pair.observation import needs_source_archive
 from pgherd.plan.plan import START, Blocked
 from pgherd.plan.rollout_slots import after_others
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
-from pgherd.plan.volumes.consumers import plan_consumers
-from pgherd.plan.volumes.last_leader import plan_hibernation_mark
-from pgherd.plan.volumes.stale_state import plan_stale_state
-from pgherd.plan.volumes.start_mark import plan_start_mark
-from pgherd.plan.volumes.start_order import why_not_start
+from pgherd.plan.stopping.consumers import plan_consumers
+from pgherd.plan.stopping.last_leader import plan_hibernation_mark
+from pgherd.plan.stopping.stale_state import plan_stale_state
+from pgherd.plan.stopping.start_mark import plan_start_mark
+from pgherd.plan.stopping.start_order import why_not_start
 
 RECHECK = 5.0
 RECHECK_MISSING = 10.0

@@ -1,6 +1,6 @@
 """``Promote`` and ``Demote``: force a change of the cluster's role, skipping the checks of its source.
 
-The operator makes safe changes automatically (:mod:`pgherd.plan.leadership.cluster_role`). Here the user accepts that
+The operator makes safe changes automatically (:mod:`pgherd.plan.pair.cluster_role`). Here the user accepts that
 two clusters diverge, or that the old primary's unreplicated writes are lost. A cluster that already has its role
 then no longer insists on the end in its record.
 """
@@ -15,13 +15,13 @@ from pgherd.facts.members import MemberRole
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.source import SourceServer
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.leadership.cluster_role import change_step, record_step
-from pgherd.plan.leadership.cures import cannot_follow
-from pgherd.plan.leadership.pair import RoleChange, leader_server, own_state, role_change
-from pgherd.plan.leadership.promised_data import lacks_promised_data
-from pgherd.plan.leadership.replay_stop import passes_stop
-from pgherd.plan.leadership.right_to_write import forced_demotion, forced_promotion
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
+from pgherd.plan.pair.cluster_role import change_step, record_step
+from pgherd.plan.pair.cures import cannot_follow
+from pgherd.plan.pair.observation import RoleChange, leader_server, own_state, role_change
+from pgherd.plan.pair.promised_data import lacks_promised_data
+from pgherd.plan.pair.replay_stop import passes_stop
+from pgherd.plan.pair.right_to_write import forced_demotion, forced_promotion
 from pgjobs.writer import ZERO, Record
 
 NAME = "change the role"

@@ -12,12 +12,12 @@ from pgherd.api.operation import Phase
 from pgherd.facts.operations import PostgresOperation
 from pgherd.facts.previous_copies import Rows
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.explain.stranded import describe_stranded
 from pgherd.plan.operations.previous_data import deletions, renunciations
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
 from pgherd.plan.previous_data.decision import Cause, Deletion, Obstacle
 from pgherd.plan.previous_data.guard import obstacle_to_deletion, why_kept
 from pgherd.plan.previous_data.records import ROLLBACK_PERIOD, PreviousCopy, parse_time, previous_copies
-from pgherd.plan.stranded import describe_stranded
 
 EXPIRED = "expired"
 """Argument of the ``Confirm`` operation that the operator creates. Such an operation never deletes unique rows."""

@@ -17,7 +17,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.jobs import job_report
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.diagnosis import state
+from pgherd.plan.explain.diagnosis import state
 from pgherd.plan.operations import evidence
 from pgherd.plan.operations.pod_job import is_logical, is_silent, job_id, step_in
 from pgherd.plan.operations.progress import Progress, failed, running

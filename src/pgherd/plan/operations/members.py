@@ -12,7 +12,7 @@ from dataclasses import replace
 from pgherd.facts.instances import Instance
 from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.diagnosis import state
+from pgherd.plan.explain.diagnosis import state
 from pgherd.plan.leadership.only_standby import is_only_standby
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import ReloadMember

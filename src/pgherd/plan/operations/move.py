@@ -23,8 +23,8 @@ from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.volume_kinds import KINDS, VolumeKind
 from pgherd.fields.operation_stages import StageName
-from pgherd.plan import diagnosis
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.explain import diagnosis
 from pgherd.plan.leadership.candidates import NoCandidate, maximum_lag
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.operations.new_volumes import replace_volumes

@@ -19,7 +19,6 @@ from pgherd.facts.run_state import RunState
 from pgherd.fields.operation_kinds import Queueing
 from pgherd.fields.operation_stages import RESCUES, Stage, StageName, stage_of
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.leadership.cluster_role import start_hold
 from pgherd.plan.operations.backup import back_up
 from pgherd.plan.operations.cluster_role import demote, promote
 from pgherd.plan.operations.confirm import confirm
@@ -40,6 +39,7 @@ from pgherd.plan.operations.status import write_status
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.operations.transfer import transfer
 from pgherd.plan.operations.upgrade import prevent_retry, upgrade
+from pgherd.plan.pair.cluster_role import start_hold
 from pgherd.plan.steps import Step, Wait
 from pgjobs.keys import CREATED_BY
 

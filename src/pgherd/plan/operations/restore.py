@@ -12,7 +12,7 @@ leader, and the others copy it.
    operator writes its identifier. Every member keeps its old data, because any of them may have the latest rows.
 
 A restore is never repeated on the member that leads next. If the restoring member's volume is lost after the switch,
-replicas that have not copied the restored data yet still have the previous data (:mod:`pgherd.plan.stranded`).
+replicas that have not copied the restored data yet still have the previous data (:mod:`pgherd.plan.explain.stranded`).
 """
 
 from __future__ import annotations
@@ -31,7 +31,8 @@ from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.upgrades import previous_data
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.diagnosis import causes_of_all
+from pgherd.plan.explain.diagnosis import causes_of_all
+from pgherd.plan.explain.stranded import describe_stranded
 from pgherd.plan.operations import evidence
 from pgherd.plan.operations.pod_job import is_silent, job_id, only_checks, report_on, step_in
 from pgherd.plan.operations.previous_data import kept_already
@@ -51,7 +52,6 @@ from pgherd.plan.operations.switch import (
     name_data,
     origin,
 )
-from pgherd.plan.stranded import describe_stranded
 from pgherd.plan.volumes.growth import growth_limit
 from pgjobs import RESTORE, Goal, Request
 from pgjobs import Phase as JobPhase

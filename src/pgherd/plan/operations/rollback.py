@@ -18,7 +18,7 @@ from pgherd.facts.previous_copies import Rows
 from pgherd.facts.upgrades import PreviousData, previous_data
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.diagnosis import state
+from pgherd.plan.explain.diagnosis import state
 from pgherd.plan.operations.pod_job import (
     is_paused,
     is_silent,

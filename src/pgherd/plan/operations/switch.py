@@ -21,7 +21,8 @@ from pgherd.facts.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.diagnosis import state
+from pgherd.plan.explain.diagnosis import state
+from pgherd.plan.explain.stranded import describe_stranded, lacks_backup
 from pgherd.plan.operations import evidence
 from pgherd.plan.operations.pod_job import (
     ACKNOWLEDGED_WITHIN,
@@ -39,7 +40,6 @@ from pgherd.plan.operations.steps import BeginSwitch, ExchangeData, NameData, Ta
 from pgherd.plan.previous_data.decision import Cause, Deletion
 from pgherd.plan.previous_data.guard import why_not_delete
 from pgherd.plan.steps import PatchDynamicConfiguration, Step
-from pgherd.plan.stranded import describe_stranded, lacks_backup
 from pgjobs import UPGRADE, Goal, Report, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import CutoverResult

@@ -26,6 +26,7 @@ from pgherd.facts.template_check import Outcome
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members
+from pgherd.plan.explain.upkeep import UPDATE
 from pgherd.plan.operations.cutover import COPIES_CATCH_UP, image_refusal, may_have_lost_rows, take_over
 from pgherd.plan.operations.pod_job import is_logical, job_id, only_checks, step_in
 from pgherd.plan.operations.previous_data import delete_previous_data, kept_already, rollback_hint
@@ -43,7 +44,6 @@ from pgherd.plan.operations.switch import (
     origin,
 )
 from pgherd.plan.operations.version import annotate
-from pgherd.plan.upkeep import UPDATE
 from pgherd.plan.windows import held_until_window
 from pgjobs import Goal, Request
 from pgjobs import Phase as JobPhase

@@ -29,14 +29,15 @@ from pgherd.facts.read_only import defaults_to_read_only
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
-from pgherd.plan.diagnosis import cause, causes_of_all, state, why_missing, why_no_leader
-from pgherd.plan.image_warnings import FILES_MISSING
-from pgherd.plan.leadership.cures import why_replaced
+from pgherd.plan.explain.diagnosis import cause, causes_of_all, state, why_missing, why_no_leader
+from pgherd.plan.explain.stranded import describe_emptiness, describe_stranded, describe_switch
+from pgherd.plan.explain.upkeep import closed_gate, misordered_indexes
 from pgherd.plan.leadership.election import describe_election
 from pgherd.plan.leadership.only_standby import commits_need_standby
-from pgherd.plan.leadership.replay_stop import replay_state
 from pgherd.plan.leadership.stale_primaries import stale_primaries
 from pgherd.plan.members.admission import describe_admission
+from pgherd.plan.pair.cures import why_replaced
+from pgherd.plan.pair.replay_stop import replay_state
 from pgherd.plan.plan import ROLE, START, DerivedCondition, describe_blocked
 from pgherd.plan.slots import slot_conditions
 from pgherd.plan.status.backups import archive_conditions, dump_conditions, proof_conditions
@@ -61,10 +62,9 @@ from pgherd.plan.status.store import store_outage
 from pgherd.plan.status.tuning import TUNING, tuning_status
 from pgherd.plan.status.zones import zone_conditions
 from pgherd.plan.steps import Impact
-from pgherd.plan.stranded import describe_emptiness, describe_stranded, describe_switch
-from pgherd.plan.upkeep import closed_gate, misordered_indexes
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
 from pgherd.plan.volumes.loss import GONE
+from pgherd.plan.warnings.images import FILES_MISSING
 from pgjobs.writer import record_in
 
 __all__ = ["LISTED_STEPS", "Status", "StatusFacts", "derive_status", "same"]

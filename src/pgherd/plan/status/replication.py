@@ -13,9 +13,9 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole
 from pgherd.facts.recovery_review import review_command
 from pgherd.facts.replication_reports import replication_fault, replication_report, timestamp
-from pgherd.plan.leadership.pair import has_second_writer, source_name
+from pgherd.plan.explain.replication_faults import explain
+from pgherd.plan.pair.observation import has_second_writer, source_name
 from pgherd.plan.plan import DerivedCondition
-from pgherd.plan.replication_faults import explain
 from pgherd.plan.status.facts import StatusFacts
 from pgjobs.replication import Mode, Stage
 from pgjobs.writer import parse_second_writer, record_in

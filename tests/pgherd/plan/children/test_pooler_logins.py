@@ -15,11 +15,11 @@ from pgherd.facts.secret import Secret
 from pgherd.facts.user_lists import listed_passwords, user_list_text
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.world import World
-from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.context import build_context
 from pgherd.plan.databases.secrets import plan_pooler_secret, plan_sidecar_users
 from pgherd.plan.plan import Blocked
+from pgherd.plan.poolers.deployments import plan_poolers
 from pgherd.plan.steps import Apply, PatchObject, Step, Wait
 from tests.pgherd.plan.poolers import POOLED
 from tests.pgherd.plan.worlds import LEADER, make_cluster

@@ -12,11 +12,11 @@ from pgherd.errors import Fault
 from pgherd.facts.catalogs import Catalogs, RoleFacts
 from pgherd.facts.contents import Contents, FunctionFacts, LookupFacts
 from pgherd.facts.unknown import Unknown
-from pgherd.plan.children.poolers import plan_poolers
 from pgherd.plan.databases.pooler_lookup import lookup_changes
 from pgherd.plan.databases.sql_steps import InstallLookup
 from pgherd.plan.plan import Blocked
 from pgherd.plan.planner import CONCERNS
+from pgherd.plan.poolers.deployments import plan_poolers
 from tests.pgherd.plan.demo_context import context
 from tests.pgherd.plan.worlds import LEADER, make_cluster
 

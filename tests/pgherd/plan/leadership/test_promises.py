@@ -11,7 +11,7 @@ from pgherd.facts.source import Silent
 from pgherd.plan.operations.steps import ForOperation, TakeOver
 from pgherd.plan.planner import plan_cluster
 from pgjobs.cutover import RollbackArguments
-from tests.pgherd.plan.leadership.pairs import answering
+from tests.pgherd.plan.pair.pairs import answering
 from tests.pgherd.plan.upgrades import ONE, SPEC, WAS, ZERO, says
 from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, STANDBY_LEADER, lines, make_cluster, plan
 from tests.support.kube.operation_objects import operation

@@ -18,7 +18,7 @@ from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.plan.steps import PatchDynamicConfiguration
 from pgjobs.writer import SILENCE, ZERO, Record, as_patch, record_in
-from tests.pgherd.plan.leadership.pairs import HERE, OWN, answering
+from tests.pgherd.plan.pair.pairs import HERE, OWN, answering
 from tests.pgherd.plan.statuses import NOW, told
 from tests.pgherd.plan.worlds import LEADER, STANDBY_LEADER, make_cluster, seeing
 

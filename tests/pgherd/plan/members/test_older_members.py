@@ -8,13 +8,13 @@ import pytest
 
 from pgherd.facts.source import Silent
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.image_warnings import image_warnings
-from pgherd.plan.leadership.cluster_role import plan_cluster_role
 from pgherd.plan.leadership.handover import unfit
 from pgherd.plan.members.causes import pods_to_recreate
+from pgherd.plan.pair.cluster_role import plan_cluster_role
 from pgherd.plan.plan import Blocked
+from pgherd.plan.warnings.images import image_warnings
 from pgjobs.older_servers import TAG
-from tests.pgherd.plan.leadership.pairs import CONFIRMED, answering
+from tests.pgherd.plan.pair.pairs import CONFIRMED, answering
 from tests.pgherd.plan.worlds import LEADER, REPLICA, STANDBY_LEADER, make_cluster
 
 PREVIOUS_IMAGE = {"postgres": "old:1"}

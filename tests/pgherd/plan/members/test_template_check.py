@@ -17,9 +17,9 @@ from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
 from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.comparison.template import images
-from pgherd.plan.image_warnings import image_warnings
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchObject
+from pgherd.plan.warnings.images import image_warnings
 from pgjobs.image_needs import ARCHIVE_VARIABLE, Need, Needs
 from pgjobs.keys import CHECK_OVERRIDE, CHECK_RESULT, MISSING_FILES
 from pgjobs.member_settings import KNOWS_TAG

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from pgherd.facts.patroni_state import PatroniState
+from pgherd.plan.explain.stranded import describe_emptiness, describe_stranded
 from pgherd.plan.planner import plan_cluster
-from pgherd.plan.stranded import describe_emptiness, describe_stranded
 from pgjobs.keys import ELECTION_REPORT
 from pgjobs.right_to_lead import Report
 from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, make_cluster, observed, seeing

@@ -37,7 +37,7 @@ from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.databases.tenant_protection import sparing_tenants
 from pgherd.plan.plan import Blocked
 from pgherd.plan.planner import CONCERNS, Pass
-from pgherd.plan.secret_logins import without_foreign_logins
+from pgherd.plan.secrets.secret_logins import without_foreign_logins
 from pgherd.plan.steps import PatchObject, Step, Wait
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, connect

@@ -1,0 +1,1 @@
+"""A cluster and its standby: who may write, and how that right moves."""

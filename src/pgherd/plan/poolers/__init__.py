@@ -1,0 +1,1 @@
+"""The connection poolers of a cluster."""

@@ -1,0 +1,1 @@
+"""The Secrets with the passwords of roles."""

@@ -1,0 +1,1 @@
+"""What a stop records, and which members may start afterwards."""
