@@ -25,7 +25,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from pgarchive.archive import open_archive
 from pgarchive.archiver.sender import THREADS
 from pgarchive.archiver.settings import archive_command
-from pgarchive.full import Options
+from pgarchive.backup.full import Options
 from tests.pgarchive.databases import Database
 
 PROCESSES = Options().threads

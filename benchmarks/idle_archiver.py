@@ -21,8 +21,9 @@ from uuid import uuid4
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from pgarchive import backup, inventory
+from pgarchive import inventory
 from pgarchive.archive import open_archive
+from pgarchive.backup import backup
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment
 from tests.pgarchive.databases import Database, place, source
 from tests.pgarchive.servers import MAJOR, Pod

@@ -34,12 +34,13 @@ from archiving import MAJOR, Bench, Results, wait_for_bucket
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from pgarchive import changed_pages, recovery, restore, target_search
+from pgarchive import recovery, target_search
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.archiver.recovery import fetching
 from pgarchive.choose import Impossible, Target
 from pgarchive.increment import PAGE
-from pgarchive.processors import usable_cores
+from pgarchive.restore import changed_pages, restore
+from pgarchive.system.processors import usable_cores
 from pgherd_instance.jobs.restore.restore_in_place import STARTS
 from tests.pgarchive.databases import Database, place
 from tests.support.stores.object_stores import Servers

@@ -11,9 +11,9 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from pgarchive import environment
 from pgarchive.commands import backups, owner, wal, walg
 from pgarchive.errors import ArchiveError
+from pgarchive.system import environment
 
 
 def parser() -> argparse.ArgumentParser:

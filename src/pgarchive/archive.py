@@ -10,7 +10,7 @@ from datetime import datetime
 from functools import cached_property, partial
 
 from pgarchive import switches, tails
-from pgarchive.codec import Codec, codec_of, split_name
+from pgarchive.codec.codec import Codec, codec_of, split_name
 from pgarchive.contents import Contents, Tail, segment_size_of
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import (

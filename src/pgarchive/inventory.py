@@ -9,9 +9,9 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from pgarchive.durability import write_whole
 from pgarchive.names import BACKUP_DIRECTORY, STATE_DIRECTORY, BackupName
 from pgarchive.store import Store, StoredObject
+from pgarchive.system.durability import write_whole
 
 FILE = "inventory.json"
 

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 
 from pgarchive import sentinel
 from pgarchive.archive import Archive
-from pgarchive.codec import split_name
+from pgarchive.codec.codec import split_name
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import BackupName
 from pgarchive.sentinel import Backup

@@ -20,8 +20,8 @@ from datetime import UTC, datetime
 from enum import Enum
 from typing import Any
 
-from pgarchive import json_stream
 from pgarchive.names import BackupName, Segment
+from pgarchive.system import json_stream
 
 DATE_FORMAT = "%Y-%m-%dT%H:%M:%S.%fZ"
 

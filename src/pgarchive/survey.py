@@ -1,7 +1,7 @@
 """Finds out what the present objects and keys can restore, without downloading a backup.
 
 A backup costs one listing and a few small reads, and so does the WAL up to the next backup. Only the newest WAL is read
-completely. A changed byte elsewhere shows in :mod:`pgarchive.verify`, in a proof, or during a restore.
+completely. A changed byte elsewhere shows in :mod:`pgarchive.restore.verify`, in a proof, or during a restore.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from itertools import pairwise
 
 from pgarchive import damage, proof
 from pgarchive.archive import Archive
+from pgarchive.codec.encryption import HEAD
 from pgarchive.contents import Contents, ProofAttempt, Run
-from pgarchive.encryption import HEAD
 from pgarchive.errors import ArchiveError, Damaged, Frozen, Missing, Refused
 from pgarchive.listed_parts import SHOWN, ListedParts
 from pgarchive.names import WAL_DIRECTORY, BackupName, Segment, Timeline

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import takewhile
 
-from pgarchive.codec import Codec, split_name
+from pgarchive.codec.codec import Codec, split_name
 from pgarchive.errors import Damaged, Missing, Refused
 from pgarchive.store import Store
 

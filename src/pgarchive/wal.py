@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 from pgarchive import tails
-from pgarchive.codec import Codec, codec_of, split_name
+from pgarchive.codec.codec import Codec, codec_of, split_name
 from pgarchive.errors import AlreadyStored, ArchiveError, Damaged, ForeignContent, Missing, Refused, Unavailable
 from pgarchive.names import (
     BACKUP_DIRECTORY,

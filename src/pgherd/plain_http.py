@@ -86,7 +86,7 @@ def redirection(headers: Mapping[str, str]) -> str:
 
 
 def _system_trust() -> ssl.SSLContext:
-    from pgarchive.network import trust  # it imports urllib.request, which few commands need
+    from pgarchive.system.network import trust  # it imports urllib.request, which few commands need
 
     return trust()
 

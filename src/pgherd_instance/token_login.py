@@ -21,7 +21,7 @@ from urllib.error import HTTPError, URLError
 from urllib.parse import quote
 from urllib.request import HTTPRedirectHandler
 
-from pgarchive.network import opener
+from pgarchive.system.network import opener
 
 SERVICE = """\
 auth required pam_exec.so expose_authtok quiet {program}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pgarchive.memory import MEBIBYTE, Memory
+from pgarchive.system.memory import MEBIBYTE, Memory
 
 
 def container(folder: Path, used: int, limit: int = 256) -> Memory:

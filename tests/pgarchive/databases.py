@@ -18,8 +18,9 @@ from typing import Any
 
 import psycopg
 
-from pgarchive import backup, full, incremental, server
+from pgarchive import server
 from pgarchive.archive import Archive, open_archive
+from pgarchive.backup import backup, full, incremental
 from pgarchive.sentinel import Backup
 from tests.support.host.scratch import scratch_folder
 from tests.support.servers.postgresql_server import binaries

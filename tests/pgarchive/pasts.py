@@ -9,11 +9,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
-from pgarchive import backup
 from pgarchive.archive import Archive
 from pgarchive.archiver.archived_until import archived_until
 from pgarchive.archiver.tail_sender import TailSender
 from pgarchive.archiver.wal_directory import WalDirectory
+from pgarchive.backup import backup
 from tests.pgarchive.databases import Source, source
 from tests.pgarchive.servers import MAJOR
 from tests.support.host.polling import eventually

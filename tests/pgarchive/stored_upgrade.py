@@ -12,8 +12,9 @@ from pathlib import Path
 import lz4.frame
 from google_crc32c import value as crc32c
 
-from pgarchive import sentinel, switches, tar
+from pgarchive import sentinel, switches
 from pgarchive.archive import open_archive
+from pgarchive.codec import tar
 from pgarchive.history import TICK, Generation, History, SwitchKind
 from pgarchive.names import SEGMENT_SIZE, WAL_DIRECTORY, BackupName, Segment
 from pgarchive.wal_records import PAGE

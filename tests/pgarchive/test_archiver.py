@@ -18,7 +18,7 @@ from pgarchive.archiver import trouble
 from pgarchive.archiver.disk import Volume
 from pgarchive.archiver.service import Service
 from pgarchive.archiver.wal_directory import WalDirectory
-from pgarchive.codec import codec_of
+from pgarchive.codec.codec import codec_of
 from pgarchive.errors import ForeignContent, Unavailable
 from pgarchive.names import SEGMENT_SIZE
 from pgarchive.store import open_store

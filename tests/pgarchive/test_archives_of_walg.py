@@ -10,10 +10,11 @@ from typing import Any
 
 import pytest
 
-from pgarchive import recovery, restore, target_search
+from pgarchive import recovery, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.names import parse_lsn
+from pgarchive.restore import restore
 from tests.pgarchive.databases import Database, place, restore_command
 
 ROOT = Path(__file__).parent / "walg"

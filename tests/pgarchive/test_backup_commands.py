@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from pgarchive.__main__ import main
-from pgarchive.backup import Policy, back_up, policy_of
+from pgarchive.backup.backup import Policy, back_up, policy_of
 from pgarchive.commands.backups import parse_time
 from pgarchive.commands.walg_backups import deletion_of
 from pgarchive.errors import ConfigurationError, Missing

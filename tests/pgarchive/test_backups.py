@@ -15,23 +15,26 @@ from typing import Any
 
 import pytest
 
-from pgarchive import backup, full, recovery, restore, sentinel, server, tar
+from pgarchive import recovery, sentinel, server
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.standby import is_settled
 from pgarchive.archiver.wal_directory import WalDirectory
-from pgarchive.backup import NotArchived
+from pgarchive.backup import backup, full
+from pgarchive.backup.backup import NotArchived
+from pgarchive.backup.draft import Draft
+from pgarchive.backup.full import Options
 from pgarchive.choose import Choice, Target, choose
-from pgarchive.draft import Draft
-from pgarchive.full import Options
+from pgarchive.codec import tar
+from pgarchive.expiry.removal import remove
+from pgarchive.expiry.retention import keep
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment
-from pgarchive.progress import listening
-from pgarchive.removal import remove
-from pgarchive.retention import keep
+from pgarchive.restore import restore
+from pgarchive.restore.verify import problems
 from pgarchive.sentinel import Backup
 from pgarchive.server import ServerError
+from pgarchive.system.progress import listening
 from pgarchive.target_search import find
-from pgarchive.verify import problems
 from pgherd_instance.postgres.replay import reporting_progress
 from tests.pgarchive.databases import Database, Source, forced_increment, place, restore_command, source
 from tests.support.host.polling import PATIENCE

@@ -14,17 +14,20 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import backup, recovery, removal, renewal, restore, retention, switches, tails, target_search
+from pgarchive import recovery, switches, tails, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.archived_until import archived_until
 from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.service import LISTS_EVERY, Service
+from pgarchive.backup import backup
 from pgarchive.choose import Target
-from pgarchive.codec import codec_of
+from pgarchive.codec.codec import codec_of
 from pgarchive.errors import Missing, Refused
+from pgarchive.expiry import removal, renewal, retention
 from pgarchive.history import Generation, History
 from pgarchive.names import BackupName, Segment, Timeline
 from pgarchive.ownership import heartbeat, record
+from pgarchive.restore import restore
 from pgarchive.store import StoredObject, open_store
 from pgarchive.store.directory import DirectoryStore
 from pgarchive.wal import PIECES_BEFORE_SKIP

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import damage, inventory, renewal
+from pgarchive import damage, inventory
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.chain_watch import PAGE, SEGMENTS, ChainWatch
 from pgarchive.archiver.wal_directory import WalDirectory
+from pgarchive.expiry import renewal
 from pgarchive.inventory import Inventory
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment
 from pgherd_instance.system.volume import VolumeLayout

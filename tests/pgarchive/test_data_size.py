@@ -7,10 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import backup, data_size, restore
+from pgarchive import data_size
 from pgarchive.archive import backups, open_archive
+from pgarchive.backup import backup
 from pgarchive.commands.backups import describe, described
 from pgarchive.data_size import DataSize
+from pgarchive.restore import restore
 from pgherd.client.recovery.sizes import shown_data_size
 from tests.pgarchive.databases import place, source
 from tests.pgarchive.timelines import full_backup, increment_on

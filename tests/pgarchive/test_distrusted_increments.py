@@ -4,10 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from pgarchive import backup, recovery, restore, retention
+from pgarchive import recovery
 from pgarchive.__main__ import main
 from pgarchive.archive import read_contents
+from pgarchive.backup import backup
 from pgarchive.choose import Target, all_windows, choose
+from pgarchive.expiry import retention
+from pgarchive.restore import restore
 from pgarchive.target_search import find
 from pgherd_instance.jobs.backup.soundness import Soundness
 from tests.pgarchive.databases import forced_increment, place, restore_command, source

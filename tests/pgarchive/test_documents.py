@@ -9,9 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import json_stream, manifest, sentinel
+from pgarchive import manifest, sentinel
 from pgarchive.manifest import Entry
 from pgarchive.sentinel import Backup, Content, File, Tablespace
+from pgarchive.system import json_stream
 
 WALG = Path(__file__).parent / "walg"
 SENTINELS = sorted(WALG.glob("*/basebackups_005/*_sentinel.json"))

@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import holds, removal, retention
+from pgarchive import holds
 from pgarchive.archive import open_archive
+from pgarchive.expiry import removal, retention
 from pgarchive.names import BackupName
 from pgarchive.ownership import heartbeat, record
 from pgarchive.store import Store, open_store

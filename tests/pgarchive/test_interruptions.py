@@ -15,15 +15,17 @@ from typing import Any
 
 import pytest
 
-from pgarchive import full, restore, tar
 from pgarchive.archive import Archive, open_archive, read_contents
-from pgarchive.codec import codec_of
+from pgarchive.backup import full
+from pgarchive.backup.draft import Draft
+from pgarchive.codec import tar
+from pgarchive.codec.codec import codec_of
 from pgarchive.data_directory import CONTROL
-from pgarchive.draft import Draft
 from pgarchive.errors import AlreadyStored, Damaged, Unavailable
 from pgarchive.names import SENTINEL_SUFFIX, BackupName
+from pgarchive.restore import restore
+from pgarchive.restore.verify import problems
 from pgarchive.store import Store
-from pgarchive.verify import problems
 from tests.pgarchive.databases import Database, Source, place, source
 from tests.support.suite.tiers import is_exhaustive
 

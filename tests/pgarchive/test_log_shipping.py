@@ -15,8 +15,8 @@ from pathlib import Path
 import boto3
 import pytest
 
-from pgarchive import environment
 from pgarchive.store import open_store
+from pgarchive.system import environment
 from pgherd_instance.config.environment import parse
 from pgherd_instance.jobs.log_shipping import report, settings
 from pgherd_instance.jobs.log_shipping.main import next_run, ship

@@ -12,11 +12,12 @@ from datetime import timedelta
 
 import pytest
 
-from pgarchive import full, restore
 from pgarchive.archive import Archive, open_archive, read_contents
-from pgarchive.draft import Draft
+from pgarchive.backup import full
+from pgarchive.backup.draft import Draft
 from pgarchive.errors import AlreadyStored, Missing, Refused, Unavailable
 from pgarchive.names import BackupName
+from pgarchive.restore import restore
 from pgarchive.sentinel import Backup
 from pgarchive.store import clients, open_store
 from pgarchive.store.remote import PROBE

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import restore, switches
+from pgarchive import switches
 from pgarchive.__main__ import main
 from pgarchive.archive import backups, open_archive, read_contents
 from pgarchive.archiver.disk import BACKUP_REQUEST, Volume
@@ -23,6 +23,7 @@ from pgarchive.names import STATE_DIRECTORY
 from pgarchive.ownership import heartbeat, notes, record
 from pgarchive.ownership.guard import NotOwner, require_owner
 from pgarchive.ownership.record import Cluster
+from pgarchive.restore import restore
 from pgarchive.store import Store, open_store
 from tests.pgarchive import databases
 from tests.support.stores.scripted_store import Fault, ScriptedStore

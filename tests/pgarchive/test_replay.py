@@ -13,13 +13,14 @@ from datetime import UTC, datetime
 import psycopg
 import pytest
 
-from pgarchive import recovery, restore, tails, target_search
+from pgarchive import recovery, tails, target_search
 from pgarchive.archive import read_contents
 from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.stop import position_before
 from pgarchive.catalog import Directory, Found, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.names import format_lsn
+from pgarchive.restore import restore
 from pgarchive.wal import open_archive
 from pgarchive.wal_records import PAGE
 from pgherd_instance.jobs import promotion_report

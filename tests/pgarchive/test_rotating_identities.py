@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import full
 from pgarchive.archive import open_archive, read_contents
-from pgarchive.verify import problems
+from pgarchive.backup import full
+from pgarchive.restore.verify import problems
 from tests.pgarchive.databases import Source, source
 from tests.support.stores.aws import s3
 from tests.support.stores.google_storage import Storage

@@ -11,9 +11,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pgarchive import retention, sentinel
+from pgarchive import sentinel
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.contents import Contents
+from pgarchive.expiry import retention
 from pgarchive.names import SEGMENT_SIZE, BackupName, Segment, Timeline
 from pgarchive.segment_index import SegmentIndex
 from tests.pgarchive.timelines import full_backup, time_of

@@ -11,8 +11,9 @@ from uuid import UUID
 
 import pytest
 
-from pgarchive import backup, switches
+from pgarchive import switches
 from pgarchive.archive import open_archive
+from pgarchive.backup import backup
 from pgarchive.choose import Impossible, Target
 from pgarchive.history import Generation, History, SwitchKind
 from pgarchive.names import Timeline

@@ -14,16 +14,19 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pgarchive import backup, recovery, removal, restore, retention, tails, target_search
+from pgarchive import recovery, tails, target_search
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.archiver.archived_until import archived_until
 from pgarchive.archiver.disk import BACKUP_REQUEST, Volume
 from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.service import Service
 from pgarchive.archiver.tail_sender import TailSender
+from pgarchive.backup import backup
 from pgarchive.choose import Target, all_windows
 from pgarchive.errors import Damaged, Missing, Unavailable
+from pgarchive.expiry import removal, retention
 from pgarchive.names import Segment, format_lsn
+from pgarchive.restore import restore
 from pgarchive.wal_records import PAGE, last_record
 from tests.pgarchive.databases import place, source
 from tests.pgarchive.servers import MAJOR, Pod, initialise

@@ -17,13 +17,15 @@ from typing import Any
 import psycopg
 import pytest
 
-from pgarchive import backup, recovery, restore, target_search
+from pgarchive import recovery, target_search
 from pgarchive.archive import read_contents
+from pgarchive.backup import backup
+from pgarchive.backup.full import Options
 from pgarchive.choose import Impossible, Target, all_windows
 from pgarchive.contents import Contents
-from pgarchive.full import Options
 from pgarchive.history import TICK
 from pgarchive.names import Segment, parse_lsn
+from pgarchive.restore import restore
 from pgarchive.survey import survey
 from tests.pgarchive.databases import Database, Source, place, restore_command, source
 from tests.support.host.polling import eventually

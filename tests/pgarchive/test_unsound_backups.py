@@ -8,11 +8,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from pgarchive import backup, proof
+from pgarchive import proof
 from pgarchive.archive import backups, read_contents
+from pgarchive.backup import backup
 from pgarchive.commands.backups import describe
+from pgarchive.restore.verify import problems
 from pgarchive.sentinel import Backup
-from pgarchive.verify import problems
 from pgherd.cli.backups import backup_notes
 from tests.pgarchive.databases import Source, source
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive.codec import codec_of
-from pgarchive.compression import METHODS
+from pgarchive.codec.codec import codec_of
+from pgarchive.codec.compression import METHODS
 from pgarchive.errors import ArchiveError, Damaged, ForeignContent, Missing
 from pgarchive.names import SEGMENT_SIZE, WAL_DIRECTORY, Segment, is_segment
 from pgarchive.store import Store, open_store

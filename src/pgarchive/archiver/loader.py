@@ -15,9 +15,9 @@ from functools import partial
 from pathlib import Path
 
 from pgarchive.errors import ArchiveError
-from pgarchive.memory import Turns
 from pgarchive.names import Segment, is_segment
-from pgarchive.numbers import number
+from pgarchive.system.memory import Turns
+from pgarchive.system.numbers import number
 from pgarchive.wal import WalArchive
 
 THREADS = 4

@@ -16,9 +16,9 @@ from pathlib import Path
 
 from pgarchive import replay_path, tails
 from pgarchive.archiver.wal_directory import WalDirectory
-from pgarchive.durability import sync
 from pgarchive.errors import Damaged, ForeignContent, Missing
 from pgarchive.names import Segment, Timeline, history_file, is_segment
+from pgarchive.system.durability import sync
 from pgarchive.wal import WalArchive, written_end
 from pgarchive.wal_records import PAGE, Kind, last_record, marks
 

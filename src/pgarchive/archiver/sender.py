@@ -17,8 +17,8 @@ from concurrent.futures import CancelledError, Future, ThreadPoolExecutor, wait
 
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError, Postponed, Unavailable
-from pgarchive.memory import Turns
 from pgarchive.names import is_history
+from pgarchive.system.memory import Turns
 from pgarchive.wal import WalArchive
 
 logger = logging.getLogger(__name__)

@@ -16,10 +16,10 @@ import time
 from pathlib import Path
 from typing import Protocol
 
-from pgarchive import allocator
 from pgarchive.archiver.service import Service
 from pgarchive.errors import ArchiveError, Missing
 from pgarchive.ownership import heartbeat
+from pgarchive.system import allocator
 
 logger = logging.getLogger(__name__)
 

@@ -18,7 +18,7 @@ from typing import BinaryIO, NoReturn
 
 from google_crc32c import extend as crc32c
 
-from pgarchive import numbers, tails
+from pgarchive import tails
 from pgarchive.archiver.archived_until import last_known_end, note_archived_until
 from pgarchive.archiver.disk import has_given_up
 from pgarchive.archiver.tail_cleaner import TailCleaner
@@ -26,6 +26,7 @@ from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.errors import ArchiveError, ConfigurationError, Postponed
 from pgarchive.names import Segment, is_segment
 from pgarchive.store import CHUNK
+from pgarchive.system import numbers
 from pgarchive.tails import Piece
 from pgarchive.wal import WalArchive, written_end
 from pgarchive.wal_records import PAGE

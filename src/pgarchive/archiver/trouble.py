@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.archiver.wal_directory import READY
-from pgarchive.durability import write_whole
 from pgarchive.names import STATE_DIRECTORY
+from pgarchive.system.durability import write_whole
 
 TROUBLE = "trouble.json"
 _STEP = timedelta(minutes=10)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pgarchive.choose import Target, Window
     from pgarchive.commands import Verbs
     from pgarchive.contents import Contents
-    from pgarchive.retention import Deletion
+    from pgarchive.expiry.retention import Deletion
     from pgarchive.sentinel import Backup
 
 REFUSED = 2
@@ -97,7 +97,7 @@ def _add_restore(verbs: Verbs) -> None:
 
 def make(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     from pgarchive.archive import open_archive
-    from pgarchive.backup import back_up, policy_of
+    from pgarchive.backup.backup import back_up, policy_of
 
     policy = replace(policy_of(variables), primary=options.primary, wait=options.wait)
     if options.full:
@@ -110,10 +110,11 @@ def make(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def restore(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    from pgarchive import fallback, holds, recovery, target_search
-    from pgarchive import restore as restoring
+    from pgarchive import holds, recovery, target_search
     from pgarchive.archive import open_archive, read_contents
     from pgarchive.choose import Impossible
+    from pgarchive.restore import fallback
+    from pgarchive.restore import restore as restoring
 
     archive = open_archive(variables)
     target, contents = target_of(options), read_contents(archive)
@@ -271,8 +272,8 @@ def describe_window(window: Window) -> Mapping[str, str]:
 def verify(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     from pgarchive.archive import open_archive, read_contents
     from pgarchive.errors import Missing
-    from pgarchive.restore import threads_of
-    from pgarchive.verify import problems
+    from pgarchive.restore.restore import threads_of
+    from pgarchive.restore.verify import problems
 
     archive = open_archive(variables)
     contents = read_contents(archive)
@@ -293,8 +294,10 @@ def verify(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 
 def expire(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    from pgarchive import earlier_versions, numbers, proof, removal, retention, survey
+    from pgarchive import proof, survey
     from pgarchive.archive import open_archive, read_contents
+    from pgarchive.expiry import earlier_versions, removal, retention
+    from pgarchive.system import numbers
 
     archive = open_archive(variables)
     number = options.keep or numbers.number(variables, "BACKUP_NUM_TO_RETAIN")
@@ -319,7 +322,7 @@ def expire(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
 
 def delete_unheld(archive: Archive, contents: Contents, deletion: Deletion, *, confirm: bool) -> None:
     """Print the deletion, and carry it out with ``confirm``."""
-    from pgarchive import removal
+    from pgarchive.expiry import removal
 
     free = removal.unheld(archive, contents, deletion)
     sys.stdout.writelines(f"held by a restore: {name}\n" for name in deletion.backups if name not in free.backups)

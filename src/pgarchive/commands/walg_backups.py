@@ -16,7 +16,7 @@ from pgarchive.commands.backups import delete_unheld, show_deletion
 if TYPE_CHECKING:
     from pgarchive.commands import Verbs
     from pgarchive.contents import Contents
-    from pgarchive.retention import Deletion
+    from pgarchive.expiry.retention import Deletion
     from pgarchive.sentinel import Backup
 
 LATEST = "LATEST"
@@ -49,7 +49,7 @@ def add(calls: Verbs) -> None:
 
 def backup_push(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     from pgarchive.archive import open_archive
-    from pgarchive.backup import back_up, policy_of
+    from pgarchive.backup.backup import back_up, policy_of
 
     # WAL-G takes incremental backups only if this variable enables them.
     policy = policy_of({"WALG_DELTA_MAX_STEPS": "0", **variables})
@@ -61,9 +61,10 @@ def backup_push(options: argparse.Namespace, variables: Mapping[str, str]) -> in
 
 def backup_fetch(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     """Restore the files only. The caller writes its own recovery settings."""
-    from pgarchive import holds, restore
+    from pgarchive import holds
     from pgarchive.archive import open_archive, read_contents
     from pgarchive.errors import Missing
+    from pgarchive.restore import restore
     from pgarchive.survey import survey_backups
 
     archive = open_archive(variables)
@@ -126,9 +127,9 @@ def _entry(backup: Backup, detail: bool) -> Mapping[str, Any]:
 
 
 def delete_backups(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
-    from pgarchive import removal
     from pgarchive.archive import open_archive, read_contents
     from pgarchive.errors import ConfigurationError
+    from pgarchive.expiry import removal
     from pgarchive.locate import LATEST
 
     archive = open_archive(variables)
@@ -151,7 +152,7 @@ def deletion_of(contents: Contents, what: str, words: Sequence[str]) -> Deletion
     Chains stay complete with or without FIND_FULL. Raises Missing, ConfigurationError.
     """
     from pgarchive.errors import ConfigurationError
-    from pgarchive.retention import Deletion, keep, restorable
+    from pgarchive.expiry.retention import Deletion, keep, restorable
 
     modifier = next((word for word in words if word in ("FULL", "FIND_FULL", "FORCE")), "")
     value = next((word for word in words if word != modifier), "")
@@ -187,7 +188,7 @@ def _time(text: str) -> datetime:
 
 def _one_with_increments(contents: Contents, name: str, *, whole_chain: bool) -> Deletion:
     from pgarchive.errors import Missing
-    from pgarchive.retention import Deletion
+    from pgarchive.expiry.retention import Deletion
 
     backup = contents.by_name.get(name)
     if backup is None:

@@ -9,19 +9,20 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from itertools import chain
 
-from pgarchive import retention, switches, tails, unrecorded, writers
+from pgarchive import switches, tails, unrecorded, writers
 from pgarchive.archive import Archive, read_contents
-from pgarchive.codec import split_name
+from pgarchive.codec.codec import split_name
 from pgarchive.contents import Contents
 from pgarchive.copy import stores
 from pgarchive.copy.missing import Side, missing_objects, wanted_backups
 from pgarchive.copy.state import USUAL_LAG
 from pgarchive.errors import Missing, Refused
-from pgarchive.memory import SMALL_TRANSFER, Budget
+from pgarchive.expiry import retention
 from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, Segment, is_segment, is_wal_file
 from pgarchive.store import Store
 from pgarchive.succession.namesakes import Namesakes
 from pgarchive.survey import survey_backups
+from pgarchive.system.memory import SMALL_TRANSFER, Budget
 
 logger = logging.getLogger(__name__)
 

@@ -27,10 +27,10 @@ from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.copy import stores
 from pgarchive.copy.state import FOLLOWER, HEARTBEAT, VARIABLE, State
 from pgarchive.errors import AlreadyStored, ArchiveError, ForeignContent, Missing
-from pgarchive.memory import SMALL_TRANSFER, Budget
 from pgarchive.names import WAL_DIRECTORY, Segment, Timeline, history_file, is_segment
 from pgarchive.ownership.guard import require_owner
 from pgarchive.store import CHUNK
+from pgarchive.system.memory import SMALL_TRANSFER, Budget
 from pgarchive.wal import WalArchive, open_archive
 
 logger = logging.getLogger(__name__)

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from pgarchive.codec.key_variables import EARLIER_KEY, KEYS, NO_KEY
 from pgarchive.errors import ConfigurationError
-from pgarchive.key_variables import EARLIER_KEY, KEYS, NO_KEY
 from pgarchive.location import is_on, s3_encryption
 
 CONSENT = "PGARCHIVE_WITHOUT_KEY"

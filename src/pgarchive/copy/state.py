@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pgarchive.durability import write_whole
+from pgarchive.system.durability import write_whole
 
 VARIABLE = "PGARCHIVE_COPY"
 """Variable of the first archive. It names the directory with the copy's variables."""

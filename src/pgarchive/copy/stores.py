@@ -10,15 +10,15 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from pgarchive import environment
 from pgarchive.copy.protection import missing_key
 from pgarchive.copy.state import VARIABLE
 from pgarchive.errors import AlreadyStored, ArchiveError, ConfigurationError, Refused
 from pgarchive.location import Location, locate
-from pgarchive.memory import Budget
 from pgarchive.ownership import record
 from pgarchive.ownership.guard import NotOwner
 from pgarchive.store import Store
+from pgarchive.system import environment
+from pgarchive.system.memory import Budget
 from pgarchive.wal import WalArchive
 
 FIELD = "spec.backup.copy"

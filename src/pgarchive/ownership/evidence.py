@@ -13,7 +13,7 @@ from enum import Enum, auto
 from itertools import islice
 from pathlib import Path
 
-from pgarchive.codec import Codec, codec_of, split_name
+from pgarchive.codec.codec import Codec, codec_of, split_name
 from pgarchive.data_directory import CONTROL
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, is_segment

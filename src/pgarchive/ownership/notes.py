@@ -20,9 +20,9 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from pgarchive.durability import write_whole
 from pgarchive.names import STATE_DIRECTORY
 from pgarchive.ownership.record import Cluster
+from pgarchive.system.durability import write_whole
 
 ORIGIN, VERDICT, TENURE = "pgarchive.origin", "ownership.json", "tenure.json"
 _CLUSTER_NAME = re.compile(r"^cluster_name = '(.*)'$", re.MULTILINE)

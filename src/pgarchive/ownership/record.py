@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 
 from pgarchive.errors import AlreadyStored, ConfigurationError, Damaged, Missing, Refused
 from pgarchive.store import Store
-from pgarchive.waiting import attempts
+from pgarchive.system.waiting import attempts
 
 CLUSTER, UID = "PGARCHIVE_CLUSTER", "PGARCHIVE_CLUSTER_UID"
 """Variables with this program's cluster, as ``NAMESPACE/NAME``, and its uid if that is known."""

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.errors import ConfigurationError, Unavailable
-from pgarchive.network import opener
+from pgarchive.system.network import opener
 
 KIND = "external_account"
 VARIABLE = "GOOGLE_APPLICATION_CREDENTIALS"

@@ -12,7 +12,7 @@ from dataclasses import replace
 from email.message import Message
 
 from pgarchive.location import Location
-from pgarchive.network import opener
+from pgarchive.system.network import opener
 
 HEADER = "x-amz-bucket-region"
 SECONDS = 20

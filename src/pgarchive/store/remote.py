@@ -26,11 +26,11 @@ from obstore.exceptions import BaseError
 
 from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Unavailable
 from pgarchive.location import Location
-from pgarchive.memory import CONTAINER
 from pgarchive.store.clients import Clients
 from pgarchive.store.errors import NotSupported, Transient, UploadGone, WrongRegion, meaning
 from pgarchive.store.interface import CHUNK, PATIENCE, Listing, StoredObject
 from pgarchive.store.retry import Backoff
+from pgarchive.system.memory import CONTAINER
 
 PART = 8 << 20
 """Minimum part size of a multipart upload, in bytes."""

@@ -138,7 +138,7 @@ def _proxy_of_environment(url: str) -> Proxy | None:
     variable = f"{urlsplit(url).scheme}_proxy"
     if not any(value for name, value in os.environ.items() if name.lower() == variable):
         return None
-    from pgarchive.network import proxy_for  # it imports urllib.request, which few commands need
+    from pgarchive.system.network import proxy_for  # it imports urllib.request, which few commands need
 
     if not (proxy := proxy_for(url)):
         return None

@@ -15,7 +15,7 @@ from typing import Any
 
 import aiohttp
 
-from pgarchive.network import proxy_for, trust
+from pgarchive.system.network import proxy_for, trust
 from pgherd.kube.kubeconfig import Entry
 from pgherd.kube.official import ConfigException, Configuration, kube_config
 

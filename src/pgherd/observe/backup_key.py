@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from pgarchive.key_variables import EARLIER_KEY, KEYS, key_digest
+from pgarchive.codec.key_variables import EARLIER_KEY, KEYS, key_digest
 from pgherd.facts.unknown import Unknown
 from pgherd.observe.named_objects import NamedObjectsReader
 

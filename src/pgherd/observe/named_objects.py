@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NoReturn, TypeVar
 
-from pgarchive.key_variables import key_digest
+from pgarchive.codec.key_variables import key_digest
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.server import Tls
 from pgherd.api.manifest.user_options import PasswordSource

@@ -22,7 +22,7 @@ from urllib.parse import quote, urlsplit
 import aiohttp
 import msgspec
 
-from pgarchive.network import trust
+from pgarchive.system.network import trust
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.types import namespaced
 from pgherd.desired.databases.teams import teams_of

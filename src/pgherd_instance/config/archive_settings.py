@@ -15,7 +15,7 @@ from typing import Any
 from pgarchive.archiver.settings import archive_command, restore_command
 from pgarchive.errors import ConfigurationError
 from pgarchive.location import locate
-from pgarchive.numbers import NUMBERS, number
+from pgarchive.system.numbers import NUMBERS, number
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.environment import Environment, is_on
 from pgherd_instance.config.wal_environment import CLONE, OWN, STANDBY

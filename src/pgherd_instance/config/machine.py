@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from pgarchive.memory import CONTAINER, MEBIBYTE
+from pgarchive.system.memory import CONTAINER, MEBIBYTE
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.system.paths import Paths
 from pgherd_instance.system.volume import major_of

@@ -21,10 +21,10 @@ import re
 from collections.abc import Mapping
 from pathlib import Path
 
-from pgarchive.key_variables import EARLIER_KEY
+from pgarchive.codec.key_variables import EARLIER_KEY
 from pgarchive.location import ENDPOINTS
-from pgarchive.numbers import DEFAULT_SCHEDULE, NUMBERS
 from pgarchive.ownership import guard, record
+from pgarchive.system.numbers import DEFAULT_SCHEDULE, NUMBERS
 from pgherd_instance.config.environment import Environment, is_on
 from pgherd_instance.system import whole_files
 

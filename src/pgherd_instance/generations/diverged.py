@@ -17,8 +17,8 @@ import shutil
 from collections.abc import Callable, Container, Iterator
 from pathlib import Path
 
-from pgarchive.durability import sync, sync_tree
 from pgarchive.names import Segment, is_segment
+from pgarchive.system.durability import sync, sync_tree
 from pgarchive.wal_records import LONG_HEADER, is_written
 from pgherd_instance.generations.deletion import Cause, delete_generation
 from pgherd_instance.postgres import postmaster

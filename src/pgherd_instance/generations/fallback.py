@@ -13,7 +13,7 @@ import logging
 from dataclasses import dataclass
 from pathlib import Path
 
-from pgarchive.durability import sync
+from pgarchive.system.durability import sync
 from pgherd_instance.generations.deletion import Cause, delete_generation
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.system.volume import VolumeLayout, major_of

@@ -10,7 +10,7 @@ from dataclasses import asdict, dataclass, replace
 from enum import StrEnum
 from pathlib import Path
 
-from pgarchive.durability import sync
+from pgarchive.system.durability import sync
 from pgherd_instance.generations import earlier_files
 from pgherd_instance.generations.deletion import Cause, delete_generation
 from pgherd_instance.system.volume import VolumeLayout

@@ -21,7 +21,7 @@ from typing import Any
 import pgjobs
 from pgarchive.history import Generation, SwitchKind
 from pgarchive.names import parse_lsn
-from pgarchive.progress import listening
+from pgarchive.system.progress import listening
 from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs, wait
 from pgherd_instance.dcs.reports import report_progress, report_switch

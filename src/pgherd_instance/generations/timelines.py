@@ -18,13 +18,13 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
 
-from pgarchive import environment
 from pgarchive.archive import Archive, open_archive
 from pgarchive.archiver.disk import request_backup
 from pgarchive.errors import ArchiveError
 from pgarchive.location import locate
 from pgarchive.names import BACKUP_DIRECTORY, Segment, history_file, parse_lsn
 from pgarchive.ownership.guard import is_own
+from pgarchive.system import environment
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.config.environment import parse, with_secret_files

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import psycopg
 
-from pgarchive.stall import StallLimit
+from pgarchive.system.stall import StallLimit
 from pgherd_instance.jobs import promotion_report
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.upgrade import finish

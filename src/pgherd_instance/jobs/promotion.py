@@ -13,10 +13,10 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from pgarchive import environment
 from pgarchive.archiver.promotion import supply_tail
 from pgarchive.archiver.service import PATIENCE_OF_STANDBY
 from pgarchive.errors import ArchiveError, Unavailable
+from pgarchive.system import environment
 from pgarchive.wal import WalArchive, open_archive
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE, STANDBY_FROM_ARCHIVE
 from pgherd_instance.postgres import connection, sessions

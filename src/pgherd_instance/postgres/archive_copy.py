@@ -10,11 +10,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from pgarchive import fallback, holds, recovery, restore, writers
+from pgarchive import holds, recovery, writers
 from pgarchive.archiver.recovery import fetching
 from pgarchive.catalog import Found
 from pgarchive.choose import Choice, Target
 from pgarchive.names import Timeline, parse_lsn
+from pgarchive.restore import fallback, restore
 from pgarchive.succession.latest import Continued
 from pgherd_instance.postgres import older_server, postmaster, replay_check
 from pgherd_instance.postgres.data_directory import control
@@ -41,7 +42,7 @@ def restore_files(
 ) -> Found:
     """Replace whatever else ``data`` contains. Return ``found``, or the older backup that replaced a damaged one.
 
-    The errors are those of :func:`pgarchive.fallback.restore`, and ShortReplay.
+    The errors are those of :func:`pgarchive.restore.fallback.restore`, and ShortReplay.
     """
     # The end of a successor's archive may be a time in that of its source. An older backup must stop there too.
     target = replace(target, time=target.time or found.limit.time)

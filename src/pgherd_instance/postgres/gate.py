@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any, LiteralString
 
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 from pgherd_instance.postgres import subscription_hold
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError

@@ -11,9 +11,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from pgarchive import restore
-from pgarchive.memory import CONTAINER, MEBIBYTE, Memory
-from pgarchive.restore import threads_of
+from pgarchive.restore import restore
+from pgarchive.restore.restore import threads_of
+from pgarchive.system.memory import CONTAINER, MEBIBYTE, Memory
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.system import disk_space, threads
 from pgherd_instance.system.errors import InstanceError

@@ -8,7 +8,7 @@ from __future__ import annotations
 import logging
 from pathlib import Path
 
-from pgarchive.restored_parts import MARK
+from pgarchive.restore.restored_parts import MARK
 from pgherd_instance.system import tablespaces, wal_volume
 from pgherd_instance.system.volume import VolumeLayout, major_of
 

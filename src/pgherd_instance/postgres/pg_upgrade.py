@@ -15,7 +15,7 @@ from pathlib import Path
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from pgarchive import progress
+from pgarchive.system import progress
 from pgherd_instance.postgres import private_settings, sessions, subscription_state, upgrade_cost
 from pgherd_instance.postgres.private_settings import LOCKS, PORT, USUAL_LOCKS
 from pgherd_instance.postgres.programs import InstanceLayout, run

@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from pgarchive.stall import StallLimit
+from pgarchive.system.stall import StallLimit
 from pgherd_instance.system import processes
 
 # Must fit in the watchdog's ``SAFETY_MARGIN``. No session continues after SIGQUIT, so a process that is still alive

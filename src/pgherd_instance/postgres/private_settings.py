@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from mmap import ACCESS_READ, mmap
 from pathlib import Path
 
-from pgarchive.durability import has_syncfs
+from pgarchive.system.durability import has_syncfs
 from pgherd_instance.config import defaults, extension_images
 from pgherd_instance.config.defaults import library_names
 from pgherd_instance.postgres import connection

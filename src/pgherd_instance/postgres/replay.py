@@ -22,7 +22,7 @@ from typing import Protocol
 from pgarchive.choose import Choice
 from pgarchive.contents import segment_size_of
 from pgarchive.names import Segment
-from pgarchive.progress import Progress
+from pgarchive.system.progress import Progress
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.private_settings import Libraries, control_settings, parameters
 from pgherd_instance.system import processes, tablespaces, threads

@@ -12,7 +12,7 @@ from datetime import datetime
 
 import psycopg
 
-from pgarchive.stall import StallLimit
+from pgarchive.system.stall import StallLimit
 from pgherd_instance.postgres import connection, postmaster, replay, sessions
 from pgherd_instance.postgres.programs import InstanceLayout
 

@@ -16,9 +16,9 @@ from pathlib import Path
 
 from psycopg import errors
 
-from pgarchive.durability import sync
 from pgarchive.names import Segment, format_lsn, is_segment
-from pgarchive.waiting import within
+from pgarchive.system.durability import sync
+from pgarchive.system.waiting import within
 from pgherd_instance.postgres import logical_slots, sessions
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.logical_slots import DIRECTORY, WAL_HOLD, LogicalSlot, Mark

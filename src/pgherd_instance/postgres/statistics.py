@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 
 from psycopg.conninfo import make_conninfo
 
-from pgarchive.progress import Progress
+from pgarchive.system.progress import Progress
 from pgherd_instance.postgres import sessions
 
 logger = logging.getLogger(__name__)

@@ -11,8 +11,8 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
-from pgarchive.memory import CONTAINER, MEBIBYTE
-from pgarchive.processors import usable_cores
+from pgarchive.system.memory import CONTAINER, MEBIBYTE
+from pgarchive.system.processors import usable_cores
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.volume import VolumeLayout
 

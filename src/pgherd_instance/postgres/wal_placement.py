@@ -16,7 +16,7 @@ import os
 import shutil
 from pathlib import Path
 
-from pgarchive.durability import sync
+from pgarchive.system.durability import sync
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.system import disk_space

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from psycopg import errors
 
-from pgarchive.waiting import SHORT_PAUSE
+from pgarchive.system.waiting import SHORT_PAUSE
 from pgherd_instance.replication import Session
 
 RELEASED_WITHIN = 30.0

@@ -9,8 +9,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from pgarchive.memory import Memory, kernel_file
-from pgarchive.processors import cpu_limit
+from pgarchive.system.memory import Memory, kernel_file
+from pgarchive.system.processors import cpu_limit
 
 _CLIENT_TITLE = re.compile(r"postgres: (?:\S+: )?(.+?) \S+ (?:\[local\]|\S+\(\d+\))")
 """The title of a process with a client has the cluster's name, the role, the database and the client's address."""

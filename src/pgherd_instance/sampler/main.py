@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NoReturn
 
 from pgarchive.archiver.archived_until import archived_until
-from pgarchive.memory import own_group
+from pgarchive.system.memory import own_group
 from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import files, inheritance, metrics
 from pgherd_instance.sampler.history import History

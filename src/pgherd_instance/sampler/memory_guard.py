@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NoReturn
 
-from pgarchive.memory import Usage
+from pgarchive.system.memory import Usage
 from pgdiagnosis.causes import Change
 from pgdiagnosis.rules import memory
 from pgdiagnosis.sessions import Session

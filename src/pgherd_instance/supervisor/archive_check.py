@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Mapping
 
-from pgarchive import tar
 from pgarchive.archive import Archive, backups, open_archive
+from pgarchive.codec import tar
 from pgarchive.errors import ArchiveError, ConfigurationError, Damaged, Missing
 from pgarchive.names import BackupName, is_segment
 from pgarchive.sentinel import Backup

@@ -23,7 +23,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import NoReturn
 
-from pgarchive import allocator
+from pgarchive.system import allocator
 
 SHARED = (
     "argparse", "concurrent.futures.thread", "dataclasses", "gzip", "http.server", "lzma", "msgspec", "psycopg",

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import IO
 
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 
 SLOTS = "pgherd_upgrade_"
 """Prefix of the lock holder's replication slots. They outlive it only while the old version replicates from the new."""

@@ -6,7 +6,7 @@ from urllib3.util import ssl_
 
 
 def accept() -> None:
-    """Apply :func:`pgarchive.network.trust` to all connections of urllib3 in this process.
+    """Apply :func:`pgarchive.system.network.trust` to all connections of urllib3 in this process.
 
     Patroni creates its own pools, and takes no TLS context.
     """

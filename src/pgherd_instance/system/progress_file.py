@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from pgarchive.progress import LONGEST, listening
+from pgarchive.system.progress import LONGEST, listening
 from pgherd_instance.system import whole_files
 
 STALLED_AFTER = 3 * LONGEST

@@ -12,7 +12,7 @@ import contextlib
 import os
 from pathlib import Path
 
-from pgarchive.restored_parts import MARK
+from pgarchive.restore.restored_parts import MARK
 
 HISTORY = "pgherd.history"
 """The record in a data directory (:mod:`pgherd_instance.generations.history`)."""

@@ -22,7 +22,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from pgarchive.durability import sync
+from pgarchive.system.durability import sync
 from pgherd_instance.system import disk_space, whole_files
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs.wal_volume import MOUNT, VARIABLE, Stage

@@ -7,7 +7,7 @@ import os
 import threading
 from pathlib import Path
 
-from pgarchive.durability import sync
+from pgarchive.system.durability import sync
 
 ASIDE = "pgsql_tmp."
 """Prefix of an unfinished file. Base backups and pg_rewind skip such names."""

@@ -14,8 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import backup, tails, target_search
+from pgarchive import tails, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
+from pgarchive.backup import backup
 from pgarchive.choose import Impossible, Target
 from pgarchive.copy.follower import Follower
 from pgarchive.copy.state import VARIABLE, State

@@ -7,9 +7,9 @@ import uuid
 
 from pgarchive.copy.stores import copy_large, explain
 from pgarchive.errors import Refused
-from pgarchive.memory import Budget
 from pgarchive.store import Store, open_store
 from pgarchive.store.remote import PART
+from pgarchive.system.memory import Budget
 from tests.support.stores.google_storage import Storage
 
 

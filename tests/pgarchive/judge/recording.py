@@ -16,9 +16,9 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
 
-from pgarchive import backup, full
 from pgarchive.archive import Archive, open_archive
 from pgarchive.archiver.tail_sender import TailSender
+from pgarchive.backup import backup, full
 from pgarchive.sentinel import Backup
 from tests.pgarchive.databases import Source, source
 from tests.support.host.polling import eventually

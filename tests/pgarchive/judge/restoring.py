@@ -6,12 +6,13 @@ import random
 import re
 from datetime import datetime, timedelta
 
-from pgarchive import fallback, recovery, restore, target_search
+from pgarchive import recovery, target_search
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.archiver.recovery import fetching
 from pgarchive.choose import Choice, Impossible, Target
 from pgarchive.errors import Damaged
 from pgarchive.history import TICK
+from pgarchive.restore import fallback, restore
 from tests.pgarchive.databases import Database
 from tests.pgarchive.judge.harm import Harm
 from tests.pgarchive.judge.recording import STATE, Recording

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from pgarchive.key_variables import key_digest
+from pgarchive.codec.key_variables import key_digest
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.server import Tls
 from pgherd.certificates import AUTHORITY, make_pair

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from pgarchive.memory import Memory
+from pgarchive.system.memory import Memory
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.machine import has_locale, installations, memory

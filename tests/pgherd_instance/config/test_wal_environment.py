@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from pgarchive.copy.protection import missing_key
-from pgarchive.environment import read
 from pgarchive.location import locate
+from pgarchive.system.environment import read
 from pgherd_instance.config.environment import parse
 from pgherd_instance.config.wal_environment import CLONE, COPY, OWN, STANDBY, directory, has_directory, variables, write
 from tests.pgherd_instance.environments import A, B, C

@@ -7,7 +7,7 @@ import os
 import psycopg
 import pytest
 
-from pgarchive.progress import Progress
+from pgarchive.system.progress import Progress
 from pgherd_instance.jobs.upgrade.finish import TABLES
 from pgherd_instance.postgres.statistics import analyze_databases
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, binaries, running_server

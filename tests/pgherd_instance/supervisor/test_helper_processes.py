@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pgarchive.restore import MARK
+from pgarchive.restore.restore import MARK
 from pgherd_instance.supervisor.helper_processes import UnfinishedRestore
 from pgherd_instance.system import lock
 from pgherd_instance.system.volume import REPLAYING, VolumeLayout

@@ -13,7 +13,7 @@ import pytest
 import urllib3
 from urllib3.util import ssl_
 
-from pgarchive.network import opener
+from pgarchive.system.network import opener
 from pgherd_instance.system import old_authorities
 from tests.support.servers.old_authority import server_context, write_certificates
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from pgarchive.archiver.disk import Volume
 from pgarchive.archiver.service import Service
-from pgarchive.codec import codec_of
+from pgarchive.codec.codec import codec_of
 from pgarchive.store import Listing, Store, StoredObject, open_store
 from pgarchive.wal import WalArchive
 

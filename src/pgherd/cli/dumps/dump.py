@@ -10,7 +10,7 @@ from contextlib import nullcontext
 from pathlib import Path
 from typing import IO
 
-from pgarchive.progress import readable
+from pgarchive.system.progress import readable
 from pgherd.cli import output
 from pgherd.cli.dumps import files
 from pgherd.cli.dumps.meter import Meter

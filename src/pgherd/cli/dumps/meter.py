@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from rich.live import Live
 from rich.text import Text
 
-from pgarchive.progress import Progress, duration
+from pgarchive.system.progress import Progress, duration
 from pgherd.cli import output
 
 LINE_EVERY = 10.0

@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from pgarchive import progress
+from pgarchive.system import progress
 from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.standby_data import describe_data

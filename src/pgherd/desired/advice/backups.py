@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pgarchive import protection
 from pgarchive.copy.protection import missing_key
-from pgarchive.numbers import SCHEDULE, problem, retention_days
+from pgarchive.system.numbers import SCHEDULE, problem, retention_days
 from pgherd.api.manifest.backup import COPY
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context

@@ -19,7 +19,7 @@ from joserfc.errors import JoseError
 from starlette.requests import Request
 from starlette.responses import Response
 
-from pgarchive.network import trust
+from pgarchive.system.network import trust
 from pgherd.errors import Forbidden, PgherdError, Unreachable
 from pgherd.facts.secret import Secret
 

@@ -64,8 +64,8 @@ from typing import Any
 from pgarchive.archiver import trouble
 from pgarchive.archiver.archived_until import archived_until, has_recent_answer
 from pgarchive.choose import Choice, Target, all_windows, choose
+from pgarchive.codec.key_variables import KEYS, key_digest
 from pgarchive.contents import Contents
-from pgarchive.key_variables import KEYS, key_digest
 from pgarchive.ownership.notes import read_verdict
 from pgherd_instance.postgres import connection
 from pgherd_instance.system import progress_file, whole_files

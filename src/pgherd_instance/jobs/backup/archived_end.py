@@ -13,13 +13,13 @@ import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from pgarchive import environment
 from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Target
+from pgarchive.codec.key_variables import KEYS
 from pgarchive.errors import ArchiveError
-from pgarchive.key_variables import KEYS
 from pgarchive.names import Segment
+from pgarchive.system import environment
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.config.own_archive import DIRECTORY
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY

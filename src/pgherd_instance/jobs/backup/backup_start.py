@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pgarchive.errors import NoMemory
-from pgarchive.memory import MEBIBYTE, Budget
+from pgarchive.system.memory import MEBIBYTE, Budget
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.postgres import connection
 from pgherd_instance.system import imports

@@ -37,29 +37,20 @@ from cronsim import CronSim, CronSimError
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
-from pgarchive import (
-    backup,
-    earlier_versions,
-    environment,
-    numbers,
-    proof,
-    removal,
-    renewal,
-    retention,
-    server,
-    switches,
-    writers,
-)
+from pgarchive import proof, server, switches, writers
 from pgarchive.archive import Archive, backups, open_archive, read_contents
 from pgarchive.archiver.disk import request_backup
-from pgarchive.backup import NotArchived
+from pgarchive.backup import backup
+from pgarchive.backup.backup import NotArchived
+from pgarchive.backup.draft import NoNewCheckpoint, maker_of
 from pgarchive.contents import Contents
 from pgarchive.copy.state import request_comparison
-from pgarchive.draft import NoNewCheckpoint, maker_of
 from pgarchive.errors import ArchiveError, ConfigurationError, Refused
+from pgarchive.expiry import earlier_versions, removal, renewal, retention
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, BackupName
 from pgarchive.ownership.guard import NotOwner, require_owner
 from pgarchive.survey import survey
+from pgarchive.system import environment, numbers
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.generations import earlier_files, history
 from pgherd_instance.jobs import promotion_report, restored_volume

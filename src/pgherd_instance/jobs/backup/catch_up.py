@@ -11,10 +11,10 @@ import shutil
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from pgarchive import environment
 from pgarchive.errors import ArchiveError, ForeignContent
 from pgarchive.names import Segment, is_history, is_segment
 from pgarchive.ownership.record import version_in, with_version, without_version
+from pgarchive.system import environment
 from pgarchive.wal import open_archive
 from pgarchive.wal_records import PAGE, is_written
 from pgherd_instance.config import own_archive

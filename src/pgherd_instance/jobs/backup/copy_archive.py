@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from pgarchive import environment, inventory, renewal, retention
+from pgarchive import inventory
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.catalog import directories_of
@@ -22,11 +22,13 @@ from pgarchive.contents import Contents
 from pgarchive.copy import comparison, stores
 from pgarchive.copy.state import COMPARISON, VARIABLE, State
 from pgarchive.errors import ArchiveError
+from pgarchive.expiry import renewal, retention
 from pgarchive.inventory import Inventory
 from pgarchive.ownership.guard import require_owner
 from pgarchive.ownership.record import version_in, with_version, without_version
 from pgarchive.succession.namesakes import Namesakes
 from pgarchive.survey import survey
+from pgarchive.system import environment
 from pgherd_instance.config import wal_environment
 from pgherd_instance.jobs.backup import archive_status, base_backups
 from pgherd_instance.jobs.copy import predecessor

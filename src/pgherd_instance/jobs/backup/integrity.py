@@ -29,8 +29,8 @@ from google_crc32c import extend as crc32c
 from psycopg.sql import SQL, Identifier, Literal
 
 from pgarchive import manifest
-from pgarchive.memory import CONTAINER, MEBIBYTE
-from pgarchive.processors import usable_cores
+from pgarchive.system.memory import CONTAINER, MEBIBYTE
+from pgarchive.system.processors import usable_cores
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.sessions import Session
 

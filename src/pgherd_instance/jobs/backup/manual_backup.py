@@ -16,8 +16,8 @@ from pathlib import Path
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from pgarchive import environment
 from pgarchive.errors import ConfigurationError
+from pgarchive.system import environment
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.jobs import caller
 from pgherd_instance.postgres import connection

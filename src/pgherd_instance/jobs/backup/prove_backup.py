@@ -19,9 +19,9 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from pgarchive import damage, data_size, holds, proof, recovery, restore, target_search
+from pgarchive import damage, data_size, holds, proof, recovery, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
-from pgarchive.backup import await_wal
+from pgarchive.backup.backup import await_wal
 from pgarchive.catalog import Directory, Found
 from pgarchive.choose import Impossible, Target
 from pgarchive.contents import Contents
@@ -31,6 +31,7 @@ from pgarchive.history import Generation
 from pgarchive.locate import locate
 from pgarchive.ownership.guard import require_owner
 from pgarchive.proof import Proof
+from pgarchive.restore import restore
 from pgarchive.sentinel import Backup
 from pgherd_instance.config import machine, wal_environment
 from pgherd_instance.config.environment import Environment, parse, with_secret_files

@@ -7,11 +7,12 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from pgarchive import inventory, renewal, server
+from pgarchive import inventory, server
 from pgarchive.archive import Archive, read_contents
 from pgarchive.choose import windows
 from pgarchive.contents import Contents
 from pgarchive.errors import Refused
+from pgarchive.expiry import renewal
 from pgarchive.inventory import Inventory
 from pgarchive.survey import survey
 from pgherd_instance.jobs.backup import continuity

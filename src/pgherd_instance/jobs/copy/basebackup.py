@@ -19,10 +19,10 @@ import psycopg
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
-from pgarchive import changed_pages
-from pgarchive.processors import usable_cores
-from pgarchive.progress import Progress, readable
+from pgarchive.restore import changed_pages
 from pgarchive.server import ServerError
+from pgarchive.system.processors import usable_cores
+from pgarchive.system.progress import Progress, readable
 from pgherd_instance.jobs.copy import copy_progress, new_data, space
 from pgherd_instance.postgres import connection, local_files, older_server
 from pgherd_instance.postgres.wal_placement import basebackup_options

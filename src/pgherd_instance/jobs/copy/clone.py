@@ -19,7 +19,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from pgarchive import environment, progress, restore
 from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
@@ -27,10 +26,12 @@ from pgarchive.copy import stores
 from pgarchive.errors import ArchiveError
 from pgarchive.holds import Hold
 from pgarchive.ownership.record import version_in
+from pgarchive.restore import restore
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
 from pgarchive.succession.candidates import Origin
 from pgarchive.succession.latest import find_continued
 from pgarchive.succession.namesakes import Namesakes
+from pgarchive.system import environment, progress
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import timelines
 from pgherd_instance.jobs.copy import basebackup, copy_progress, predecessor, space

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from pgarchive.progress import say
+from pgarchive.system.progress import say
 from pgherd_instance.system import progress_file
 from pgherd_instance.system.volume import VolumeLayout
 

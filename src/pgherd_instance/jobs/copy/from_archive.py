@@ -13,15 +13,17 @@ from pathlib import Path
 
 import psycopg
 
-from pgarchive import data_size, environment, fallback, holds, restore, switches, writers
+from pgarchive import data_size, holds, switches, writers
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError
 from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import is_own
+from pgarchive.restore import fallback, restore
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
 from pgarchive.survey import survey
+from pgarchive.system import environment
 from pgherd_instance.generations import history
 from pgherd_instance.jobs.copy import basebackup, copy_progress, new_data, space
 from pgherd_instance.postgres import connection, older_server, unproven_data

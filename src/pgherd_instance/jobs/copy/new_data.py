@@ -13,8 +13,8 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from pgarchive.durability import sync
 from pgarchive.ownership import notes
+from pgarchive.system.durability import sync
 from pgherd_instance.generations import fallback, history
 from pgherd_instance.system import tablespaces
 from pgherd_instance.system.volume import VolumeLayout

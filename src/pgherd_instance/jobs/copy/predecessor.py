@@ -8,8 +8,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from pgarchive.choose import Impossible
+from pgarchive.codec.key_variables import EARLIER_KEY
 from pgarchive.errors import ArchiveError
-from pgarchive.key_variables import EARLIER_KEY
 from pgarchive.names import Timeline
 from pgarchive.ownership.record import CLUSTER
 from pgarchive.succession.candidates import Namesake, Origin, candidates, selected

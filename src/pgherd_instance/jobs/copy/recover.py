@@ -19,15 +19,16 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NoReturn
 
-from pgarchive import environment, progress, restore
 from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found
 from pgarchive.choose import Target
 from pgarchive.copy import stores
 from pgarchive.errors import ArchiveError
 from pgarchive.holds import Hold
+from pgarchive.restore import restore
 from pgarchive.store import SHORT_PATIENCE
 from pgarchive.succession.candidates import Origin
+from pgarchive.system import environment, progress
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.machine import Machine

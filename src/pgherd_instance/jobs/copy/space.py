@@ -11,9 +11,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from pgarchive import data_size
-from pgarchive.progress import readable, say
 from pgarchive.sentinel import Backup
-from pgarchive.waiting import attempts
+from pgarchive.system.progress import readable, say
+from pgarchive.system.waiting import attempts
 from pgherd_instance.jobs.copy import copy_progress
 from pgherd_instance.system import disk_space, whole_files
 from pgherd_instance.system.volume import VolumeLayout

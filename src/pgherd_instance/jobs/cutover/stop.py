@@ -12,7 +12,7 @@ from dataclasses import replace
 from typing import Protocol
 
 import pgjobs
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Kind, Phase

@@ -23,7 +23,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import asdict, dataclass
 
-from pgarchive.compression import METHODS, compress
+from pgarchive.codec.compression import METHODS, compress
 from pgarchive.ownership.record import Cluster
 from pgarchive.store import CHUNK, Store
 from pgherd_instance.jobs.dumps import dump_store

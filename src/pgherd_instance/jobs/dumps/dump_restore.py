@@ -23,10 +23,10 @@ from dataclasses import dataclass
 
 from psycopg.conninfo import make_conninfo
 
-from pgarchive.compression import decompress
+from pgarchive.codec.compression import decompress
 from pgarchive.errors import Missing
-from pgarchive.progress import Progress, readable
 from pgarchive.store import Store
+from pgarchive.system.progress import Progress, readable
 from pgdiagnosis import log_texts
 from pgherd_instance.jobs.dumps import dump_store, isolation
 from pgherd_instance.jobs.dumps.dump_files import GLOBALS, StoredFile

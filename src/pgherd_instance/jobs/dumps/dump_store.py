@@ -13,8 +13,8 @@ from typing import Any
 
 from psycopg.conninfo import make_conninfo
 
-from pgarchive.numbers import retention_days
 from pgarchive.store import Store, open_store
+from pgarchive.system.numbers import retention_days
 from pgherd_instance.config.wal_environment import FILES
 from pgherd_instance.system.errors import ConfigurationError
 

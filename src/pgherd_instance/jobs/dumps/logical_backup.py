@@ -11,8 +11,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pgarchive.errors import ArchiveError
-from pgarchive.numbers import number, seconds
 from pgarchive.store import Store
+from pgarchive.system.numbers import number, seconds
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 from pgherd_instance.jobs.dumps import dump_files, dump_owners, dump_restore, dump_store
 from pgherd_instance.system import signals

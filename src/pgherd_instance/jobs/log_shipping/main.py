@@ -12,8 +12,8 @@ from pathlib import Path
 
 from cronsim import CronSim, CronSimError
 
-from pgarchive import environment
 from pgarchive.errors import ArchiveError
+from pgarchive.system import environment
 from pgherd_instance.jobs.log_shipping import report, settings
 from pgherd_instance.jobs.log_shipping.spool import Spool
 from pgherd_instance.jobs.log_shipping.upload import Uploader

@@ -15,8 +15,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from pgarchive.location import locate
-from pgarchive.memory import MEBIBYTE, SMALL_TRANSFER, Budget
 from pgarchive.store import CHUNK, SHORT_PATIENCE, Store, open_store
+from pgarchive.system.memory import MEBIBYTE, SMALL_TRANSFER, Budget
 from pgherd_instance.jobs.log_shipping import settings
 
 CLIENT = 16 * MEBIBYTE

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import psycopg
 
-from pgarchive.stall import StallLimit
+from pgarchive.system.stall import StallLimit
 from pgherd_instance.jobs.logical_upgrade import publisher, schemas, subscriber
 from pgherd_instance.jobs.logical_upgrade.preparation import Say, private_conninfo
 from pgherd_instance.postgres import postmaster

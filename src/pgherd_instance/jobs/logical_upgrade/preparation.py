@@ -17,7 +17,7 @@ from pathlib import Path
 
 from psycopg.conninfo import make_conninfo
 
-from pgarchive.progress import listening
+from pgarchive.system.progress import listening
 from pgdiagnosis import log_texts
 from pgherd_instance.jobs.copy import basebackup
 from pgherd_instance.jobs.copy.copied_data import Copy

@@ -19,7 +19,7 @@ from typing import LiteralString, NamedTuple
 
 from psycopg import sql
 
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 from pgherd_instance.jobs.bootstrap.upgrade_objects import IDENTIFIERS, NAME, drop_objects
 from pgherd_instance.postgres import sessions
 from pgherd_instance.postgres.obstacles import Obstacle, in_database

@@ -11,7 +11,7 @@ from typing import Any
 import psycopg
 from psycopg import sql
 
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.migration import ROLE_PREFIX, Login, MigrationSettings
 

@@ -17,7 +17,7 @@ from typing import NamedTuple
 import psycopg
 from psycopg import sql
 
-from pgarchive.waiting import attempts
+from pgarchive.system.waiting import attempts
 from pgdiagnosis.migration.measurements import UNTRIGGERED, Measurements, Record, Relation, Span
 from pgdiagnosis.migration.opaque import Definition, opaque_uses
 from pgherd_instance.jobs.migration.login import Connection

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from psycopg.conninfo import make_conninfo
 
-from pgarchive.compression import METHODS, compress
+from pgarchive.codec.compression import METHODS, compress
 from pgherd_instance.jobs.migration.login import Connection
 from pgherd_instance.jobs.one_database import load_obstacles
 from pgherd_instance.jobs.one_database.server import Server, output

@@ -20,7 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import IO, Any
 
-from pgarchive.compression import decompress, decompress_frames
+from pgarchive.codec.compression import decompress, decompress_frames
 from pgarchive.errors import Damaged
 from pgherd_instance.jobs.one_database.server import ProgramError, Server, output
 from pgherd_instance.system.errors import InstanceError

@@ -16,7 +16,7 @@ from typing import IO
 
 import psycopg
 
-from pgarchive.progress import readable
+from pgarchive.system.progress import readable
 from pgherd_instance.jobs.migration import login
 from pgherd_instance.postgres import sessions
 from pgherd_instance.system.errors import InstanceError

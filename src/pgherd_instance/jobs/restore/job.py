@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from pgarchive.progress import listening
+from pgarchive.system.progress import listening
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.cutover import archive_trial, checks
 from pgherd_instance.jobs.cutover.prepare import job_type

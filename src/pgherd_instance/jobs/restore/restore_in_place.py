@@ -14,7 +14,7 @@ from pathlib import Path
 from google_crc32c import value as crc32c
 from psycopg.conninfo import make_conninfo
 
-from pgarchive import data_size, environment
+from pgarchive import data_size
 from pgarchive.archive import open_archive
 from pgarchive.archiver.disk import request_backup
 from pgarchive.catalog import Found, directories_of, read_catalog
@@ -25,7 +25,8 @@ from pgarchive.holds import Hold
 from pgarchive.locate import Refusal, locate
 from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import require_owner
-from pgarchive.progress import duration
+from pgarchive.system import environment
+from pgarchive.system.progress import duration
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.generations import history, previous, timelines
 from pgherd_instance.generations.journal import Journal

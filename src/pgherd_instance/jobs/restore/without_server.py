@@ -11,9 +11,9 @@ import re
 from dataclasses import replace
 
 from pgarchive.archiver.disk import request_backup
-from pgarchive.durability import sync
 from pgarchive.names import Segment, parse_lsn
-from pgarchive.progress import listening
+from pgarchive.system.durability import sync
+from pgarchive.system.progress import listening
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import previous
 from pgherd_instance.generations.history import Record

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import pgjobs
-from pgarchive.progress import Progress, listening
+from pgarchive.system.progress import Progress, listening
 from pgherd_instance.dcs.reports import report_progress, report_switch
 from pgherd_instance.generations import journal, unsent_wal
 from pgherd_instance.generations.journal import Journal, Kind, Phase

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from pgarchive.progress import duration
+from pgarchive.system.progress import duration
 from pgherd_instance.generations import previous
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.bootstrap import own_extensions

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 
-from pgarchive.progress import Progress
+from pgarchive.system.progress import Progress
 from pgherd_instance.jobs.bootstrap import fault_reports
 from pgherd_instance.postgres import connection, gate, sessions, statistics
 from pgherd_instance.postgres.restarts import repeat_after_restart

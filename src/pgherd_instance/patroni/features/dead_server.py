@@ -27,7 +27,7 @@ from typing import IO, Any
 
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.system import processes
 from pgherd_instance.system.patching import Original

@@ -20,7 +20,7 @@ from typing import Any
 
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 from pgherd_instance.system.patching import Original, replace, wrap
 
 POLL_INTERVAL = 0.05

@@ -21,7 +21,7 @@ from patroni.exceptions import PostgresException
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 from patroni.psycopg import Error as QueryError
 
-from pgarchive.waiting import attempts
+from pgarchive.system.waiting import attempts
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.system import processes
 from pgherd_instance.system.patching import Original, wrap

@@ -26,7 +26,7 @@ from patroni.exceptions import PostgresConnectionException
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 from patroni.psycopg import Error as QueryError
 
-from pgarchive.waiting import attempts
+from pgarchive.system.waiting import attempts
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 from pgherd_instance.dcs.vacancy import vacancy_of
 from pgherd_instance.postgres import unproven_data

@@ -23,7 +23,7 @@ from patroni import global_config
 from patroni.api import check_access
 from patroni.postgresql.misc import PostgresqlState
 
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.patching import add
 from pgjobs.slots import COPIED

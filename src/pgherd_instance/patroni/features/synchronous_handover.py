@@ -20,7 +20,7 @@ from patroni import global_config
 from patroni.api import check_access
 from patroni.exceptions import DCSError
 
-from pgarchive.waiting import attempts
+from pgarchive.system.waiting import attempts
 from pgherd_instance.system.patching import Original, add, wrap
 
 logger = logging.getLogger(__name__)

@@ -22,7 +22,7 @@ from typing import Any
 
 from patroni import global_config
 
-from pgarchive.durability import sync
+from pgarchive.system.durability import sync
 from pgherd_instance.postgres.data_directory import CONTROL
 from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.volume import VolumeLayout

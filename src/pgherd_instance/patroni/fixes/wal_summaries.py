@@ -29,7 +29,7 @@ from typing import Any
 
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
-from pgarchive.waiting import attempts
+from pgarchive.system.waiting import attempts
 from pgherd_instance.system.patching import Original, wrap
 
 logger = logging.getLogger(__name__)

@@ -12,11 +12,12 @@ from pathlib import Path
 
 import msgspec
 
-from pgarchive import environment, replay_path, switches
+from pgarchive import replay_path, switches
 from pgarchive.archive import Archive, open_archive
 from pgarchive.errors import ArchiveError
 from pgarchive.names import Segment, Timeline, is_segment
 from pgarchive.ownership import heartbeat
+from pgarchive.system import environment
 from pgherd_instance.sampler.replication.reading import Obstacle, Offer
 from pgjobs.replication import Cause
 

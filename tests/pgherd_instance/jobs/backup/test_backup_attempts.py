@@ -27,7 +27,7 @@ with attempt(pathlib.Path(sys.argv[1]), sys.argv[2], now=True):
 """
 WITHOUT_MEMORY = """
 import pathlib, sys
-from pgarchive.memory import Budget, Memory
+from pgarchive.system.memory import Budget, Memory
 from pgherd_instance.jobs.backup import backup_start
 status = backup_start.main(sys.argv[2:], Budget(Memory(pathlib.Path(sys.argv[1])), patience=0))
 print(status, "psycopg" in sys.modules)

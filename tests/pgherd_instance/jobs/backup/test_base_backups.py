@@ -13,7 +13,7 @@ import pytest
 from pgarchive.choose import Choice, Target, all_windows, choose
 from pgarchive.contents import Tail
 from pgarchive.names import Segment, Timeline
-from pgarchive.numbers import DEFAULT_SCHEDULE as SCHEDULE
+from pgarchive.system.numbers import DEFAULT_SCHEDULE as SCHEDULE
 from pgherd_instance.jobs.backup import archive_status, soundness
 from pgherd_instance.jobs.backup.archive_status import Check
 from pgherd_instance.jobs.backup.base_backups import (

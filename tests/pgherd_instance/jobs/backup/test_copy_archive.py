@@ -23,15 +23,17 @@ from typing import Any
 import psycopg
 import pytest
 
-from pgarchive import backup, environment, holds, tails, target_search
+from pgarchive import holds, tails, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.wal_directory import WalDirectory
+from pgarchive.backup import backup
 from pgarchive.choose import Impossible, Target
 from pgarchive.copy.state import FOLLOWER, VARIABLE, State
 from pgarchive.copy.watch import CopyWatch
 from pgarchive.names import BackupName
 from pgarchive.ownership import guard, heartbeat, record
 from pgarchive.sentinel import Backup
+from pgarchive.system import environment
 from pgherd_instance.config import wal_environment
 from tests.pgarchive.databases import Database, place
 from tests.pgarchive.servers import MAJOR, Pod

@@ -9,11 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive import holds, retention
+from pgarchive import holds
 from pgarchive.__main__ import main
 from pgarchive.archive import list_contents, open_archive
-from pgarchive.backup import Policy, back_up
-from pgarchive.earlier_versions import CONSENT
+from pgarchive.backup.backup import Policy, back_up
+from pgarchive.expiry import retention
+from pgarchive.expiry.earlier_versions import CONSENT
 from pgarchive.ownership import record
 from pgherd_instance.jobs.backup.base_backups import expire_earlier_versions
 from tests.pgarchive.databases import source

@@ -8,9 +8,10 @@ from datetime import timedelta
 
 import pytest
 
-from pgarchive import backup, full, sentinel
+from pgarchive import sentinel
 from pgarchive.archive import backups
-from pgarchive.draft import Draft
+from pgarchive.backup import backup, full
+from pgarchive.backup.draft import Draft
 from pgarchive.names import BackupName
 from pgherd_instance.jobs.backup.base_backups import TakenByAnother, giving_way
 from tests.pgarchive.databases import Source, source

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from pgarchive.progress import say
+from pgarchive.system.progress import say
 from pgherd_instance.jobs.copy import basebackup, copy_progress
 from pgherd_instance.system import progress_file
 

@@ -14,7 +14,7 @@ import psycopg
 import pytest
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from pgarchive.compression import METHODS, compress
+from pgarchive.codec.compression import METHODS, compress
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.one_database import dump, load
 from pgherd_instance.jobs.one_database.server import Server

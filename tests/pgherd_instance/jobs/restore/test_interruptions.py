@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive.restore import MARK
+from pgarchive.restore.restore import MARK
 from pgherd_instance.system.volume import REPLAYING, VolumeLayout
 from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, restore_to, rows, spoiled
 from tests.pgherd_instance.jobs.upgrade.upgrades import report, restarted

@@ -15,7 +15,7 @@ import pytest
 
 from localkube.node.packages import MAJORS, PREVIEWS
 from pgarchive.history import SwitchKind
-from pgarchive.restore import MARK
+from pgarchive.restore.restore import MARK
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 from pgherd_instance.generations import history
 from pgherd_instance.jobs.upgrade import finish

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from pgarchive.progress import duration, readable
+from pgarchive.system.progress import duration, readable
 from pgherd_instance.jobs.transfer.rows import subscription_limit
 from pgherd_instance.jobs.transfer.servers import tables
 from pgherd_instance.jobs.transfer.servers.services import Service

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 import psycopg
 from psycopg import sql
 
-from pgarchive.progress import readable
+from pgarchive.system.progress import readable
 from pgdiagnosis.units import counted
 from pgherd_instance.jobs.transfer.check import other_transfers
 from pgherd_instance.jobs.transfer.properties.new_database import LOCALE

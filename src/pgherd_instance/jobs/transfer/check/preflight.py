@@ -11,7 +11,7 @@ import psycopg
 from msgspec.structs import replace
 from psycopg import sql
 
-from pgarchive.progress import readable
+from pgarchive.system.progress import readable
 from pgherd_instance.config import output_plugins
 from pgherd_instance.jobs.transfer.check import capacity, per_database, trial
 from pgherd_instance.jobs.transfer.check.per_database import DUMP, ObstacleOrNote

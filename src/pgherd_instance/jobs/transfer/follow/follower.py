@@ -11,7 +11,7 @@ import time
 from collections import Counter
 from collections.abc import Sequence
 
-from pgarchive.progress import duration, readable
+from pgarchive.system.progress import duration, readable
 from pgherd_instance.jobs.transfer.ending import cleanup
 from pgherd_instance.jobs.transfer.follow import changes
 from pgherd_instance.jobs.transfer.properties import roles

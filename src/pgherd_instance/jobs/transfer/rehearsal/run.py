@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 import psycopg
 
-from pgarchive.progress import duration
+from pgarchive.system.progress import duration
 from pgherd_instance.jobs.transfer.follow.follower import Follower
 from pgherd_instance.jobs.transfer.properties import logins
 from pgherd_instance.jobs.transfer.rehearsal import content, endings

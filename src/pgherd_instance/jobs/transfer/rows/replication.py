@@ -17,7 +17,7 @@ import psycopg
 from psycopg import errors, sql
 from psycopg.conninfo import make_conninfo
 
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 from pgherd_instance.jobs.transfer.rows import subscription_limit
 from pgherd_instance.jobs.transfer.schema import triggers
 from pgherd_instance.jobs.transfer.servers import tables

@@ -13,7 +13,7 @@ import re
 import threading
 from typing import NamedTuple
 
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.replication.slots import Slots

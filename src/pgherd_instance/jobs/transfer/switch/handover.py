@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Iterator, Sequence
 
 import psycopg
 
-from pgarchive.waiting import within
+from pgarchive.system.waiting import within
 from pgherd_instance.jobs.transfer.decision import Decision
 from pgherd_instance.jobs.transfer.follow.follower import Follower
 from pgherd_instance.jobs.transfer.properties import logins

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pgarchive.progress import readable
+from pgarchive.system.progress import readable
 from pgherd_instance.jobs.transfer.rows import replication
 from pgherd_instance.jobs.transfer.schema import definitions
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions

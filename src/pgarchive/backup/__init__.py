@@ -1,0 +1,1 @@
+"""Takes base backups."""

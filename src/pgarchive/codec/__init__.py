@@ -1,0 +1,1 @@
+"""The compression, encryption and packing of stored objects."""

@@ -1,0 +1,1 @@
+"""Decides what an archive keeps, and deletes the rest."""

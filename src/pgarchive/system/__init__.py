@@ -1,0 +1,1 @@
+"""The process, its memory, files and network. Nothing here knows an archive."""
