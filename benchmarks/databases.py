@@ -22,7 +22,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgherd.act.sql import run_sql_steps
 from pgherd.desired.databases.secrets import role_secrets
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.observe.databases import Databases
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.sql_steps import SqlStep

@@ -28,8 +28,8 @@ from kubernetes.aio.client import ApiClient, Configuration
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgherd import main as operator
-from pgherd.facts import decoding, fingerprint
 from pgherd.facts.key import Key
+from pgherd.facts.objects import decoding, fingerprint
 from pgherd.kube import views
 from pgherd.kube.api_server import ApiServer
 from pgherd.kube.budget import Budget

@@ -33,13 +33,13 @@ from pgherd.desired.children import desired_children
 from pgherd.desired.context import Context
 from pgherd.desired.databases.connection_keys import with_connection_keys
 from pgherd.desired.pods.service_account import desired_shared
-from pgherd.facts import decoding, fingerprint
 from pgherd.facts.key import Key
+from pgherd.facts.objects import decoding, fingerprint
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import PatroniState
-from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgherd.forecast.forecast import forecast, until_settled
 from pgherd.forecast.world import World
 from pgherd.kube.resources import CHILDREN, resource_of

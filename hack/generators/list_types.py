@@ -1,4 +1,4 @@
-"""Write ``src/pgherd/facts/list_types.py``: how server-side apply divides the kinds that pgherd writes into fields.
+"""Write ``src/pgherd/facts/objects/list_types.py``: how server-side apply divides the kinds that pgherd writes into fields.
 
 The types come from the development dependency kubernetes-validate (Kubernetes' own OpenAPI documents, Apache-2.0).
 Only what differs from the plain rule (enter maps, take lists and values as a whole) is kept. Where the supported
@@ -18,7 +18,7 @@ from pprint import pformat
 from typing import Any
 
 OLDEST, NEWEST = 27, 37
-TARGET = Path(__file__).parents[2] / "src/pgherd/facts/list_types.py"
+TARGET = Path(__file__).parents[2] / "src/pgherd/facts/objects/list_types.py"
 API = "io.k8s.api."
 METADATA = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"
 WRITTEN = {

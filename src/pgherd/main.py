@@ -36,7 +36,7 @@ from pgherd.controllers.tenants.report import TenantReporter
 from pgherd.controllers.tenants.rounds import TenantRounds
 from pgherd.controllers.write_pauses import WritePauses
 from pgherd.facts.key import Key
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.secret import Secret
 from pgherd.kube.budget import Budget
 from pgherd.kube.caches import Caches, Scope

@@ -18,8 +18,8 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from pgherd.facts.differences import differences
-from pgherd.facts.template_check import record_in
+from pgherd.facts.objects.differences import differences
+from pgherd.facts.records.template_check import record_in
 from pgherd.zalando.chart.values import SECTIONS
 from tests.pgherd.api.scripts import program
 from tests.support.host.schedules import in_half_a_day

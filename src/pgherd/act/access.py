@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from psycopg import errors, sql
 
 from pgherd.errors import DatabaseError
-from pgherd.facts.declared import Grant
+from pgherd.facts.databases.declared import Grant
 from pgherd.plan.databases.access_steps import (
     AdmitGuests,
     AdmitToPublicSchema,

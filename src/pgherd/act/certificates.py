@@ -9,7 +9,7 @@ from pgherd.certificates import AUTHORITY, CLIENT, Pair, make_pair, server_exten
 from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.errors import AlreadyExists, Conflict
 from pgherd.facts.certificates import AUTHORITIES, CHAIN, KEY, KEY_FOR_JDBC
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS, Ref

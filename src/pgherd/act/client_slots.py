@@ -7,8 +7,8 @@ from http import HTTPStatus
 
 from pgherd.act.waiting import becomes_true
 from pgherd.errors import PatroniError, Unreachable
+from pgherd.facts.databases.replication import Replication
 from pgherd.facts.observed import Observed
-from pgherd.facts.replication import Replication
 from pgherd.patroni.client import Members
 from pgherd.plan.leadership.candidates import obstacle_to_lead
 from pgherd.plan.slots import slots_to_copy

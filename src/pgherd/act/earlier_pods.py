@@ -13,7 +13,7 @@ from typing import Any
 
 import pgjobs
 from pgherd.errors import JobError
-from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.volumes.volume_layout import VolumeLayout
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.jobs import CONTAINER

@@ -22,7 +22,7 @@ from pgherd.act.sql import SILENCE
 from pgherd.api.manifest.database_options import InitSql
 from pgherd.desired.databases import scripts
 from pgherd.errors import DatabaseError, PgherdError, Unreachable
-from pgherd.facts.catalogs import CLOSED_PUBLIC_SCHEMA, INITIALIZATION, PENDING
+from pgherd.facts.databases.catalogs import CLOSED_PUBLIC_SCHEMA, INITIALIZATION, PENDING
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import CONFIG_MAPS, PODS, SECRETS

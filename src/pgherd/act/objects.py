@@ -10,13 +10,13 @@ import msgspec
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME
 from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound, Overloaded
-from pgherd.facts.fingerprint import stamped
-from pgherd.facts.member_volumes import MemberVolumes
+from pgherd.facts.objects.fingerprint import stamped
+from pgherd.facts.objects.services import Service
+from pgherd.facts.objects.view import View
+from pgherd.facts.objects.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
 from pgherd.facts.poolers import LABEL as POOLER_LABEL
 from pgherd.facts.secret_owner import claimed_by, other_controller
-from pgherd.facts.services import Service
-from pgherd.facts.view import View
-from pgherd.facts.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
+from pgherd.facts.volumes.member_volumes import MemberVolumes
 from pgherd.kube import adoption
 from pgherd.kube.client import Kube, Preconditions, Selection
 from pgherd.kube.resources import CLAIMS, PODS, SECRETS, Ref, resource_of

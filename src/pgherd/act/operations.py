@@ -12,7 +12,7 @@ from pgherd.act.clients import Clients
 from pgherd.act.jobs import TIMEOUT
 from pgherd.api.operation import Phase
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, JobError, NotFound, PatroniError
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.kube.client import Kube
 from pgherd.kube.jobs import query
 from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS

@@ -5,7 +5,7 @@ from __future__ import annotations
 from psycopg import errors
 
 from pgherd.act.extensions import create_extension, update_extension
-from pgherd.facts.schemas import Creator, Kind
+from pgherd.facts.databases.schemas import Creator, Kind
 from pgherd.plan.databases.schema_steps import (
     AlterDefaultPrivileges,
     AlterSchemaOwner,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from psycopg import sql
 
 from pgherd.errors import Conflict, DatabaseError, Forbidden
-from pgherd.facts.verifiers import Verifier
+from pgherd.facts.databases.verifiers import Verifier
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, Executed, execute
 from pgherd.kube.resources import PODS

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from pgherd.act.objects import LONGEST_REFUSAL, UNAUTHORIZED
 from pgherd.errors import AlreadyExists, Forbidden, Invalid
-from pgherd.facts.template_check import without_result
+from pgherd.facts.records.template_check import without_result
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import PODS, POSTGRESQLS
 from pgherd.plan.check_steps import CheckTemplate

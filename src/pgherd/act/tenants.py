@@ -8,8 +8,8 @@ from psycopg import errors, sql
 from pgherd.act import objects
 from pgherd.act.sql import run_sql_step
 from pgherd.errors import DatabaseError
-from pgherd.facts.catalogs import SEARCH_PATH
-from pgherd.facts.ownership import TenantRecord
+from pgherd.facts.databases.catalogs import SEARCH_PATH
+from pgherd.facts.databases.ownership import TenantRecord
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS
 from pgherd.plan.databases.sql_steps import SqlStep

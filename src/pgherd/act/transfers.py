@@ -15,8 +15,8 @@ import msgspec
 from pgherd.act import jobs
 from pgherd.desired import redirect
 from pgherd.errors import JobError, NotLeading, PgherdError
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.jobs import URL
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.reports.jobs import URL
 from pgherd.facts.secret import Secret
 from pgherd.kube.client import Kube
 from pgherd.kube.reader import Selection

@@ -10,7 +10,7 @@ from pgherd.act import jobs, objects
 from pgherd.act.poolers import PauseFor, Replacement
 from pgherd.act.waiting import becomes_true, note_server, other_data_has_stopped
 from pgherd.errors import JobError, NotLeading, PatroniError, PgherdError, Unreachable
-from pgherd.facts.jobs import job_report
+from pgherd.facts.reports.jobs import job_report
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import PODS
 from pgherd.patroni.client import Members

@@ -13,8 +13,8 @@ from typing import Protocol
 
 from pgherd.act.ebs import EbsVolume, NotYet
 from pgherd.errors import CloudError, Forbidden
-from pgherd.facts.config_and_storage import PersistentVolume
-from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.objects.config_and_storage import PersistentVolume
+from pgherd.facts.volumes.volume_layout import VolumeLayout
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.resources import CLAIMS, PERSISTENT_VOLUMES, PODS

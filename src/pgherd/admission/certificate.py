@@ -15,7 +15,7 @@ from typing import Any
 from pgherd.certificates import file_in_memory, make_pair, server_extensions
 from pgherd.errors import LocalError
 from pgherd.facts.certificates import AUTHORITIES, CHAIN, KEY, due
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgjobs.keys import CERTIFICATE_HOSTS, RENEW_AFTER
 

@@ -27,7 +27,7 @@ from pgherd.client.operations.windows import open_window_annotation
 from pgherd.client.session import Session
 from pgherd.client.settings import readable
 from pgherd.errors import Fault, PgherdError
-from pgherd.facts.differences import differences
+from pgherd.facts.objects.differences import differences
 from pgherd.kube.resources import POSTGRESQLS, resource_of
 
 REQUIRED = ("", "apiVersion", "kind", "metadata.name")

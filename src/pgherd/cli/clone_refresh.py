@@ -16,7 +16,7 @@ from pgherd.client.manifests.apply import change
 from pgherd.client.objects import Object
 from pgherd.client.session import Session
 from pgherd.errors import Conflict
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.kube.resources import POSTGRESQLS
 from pgjobs.keys import CLONE_REFRESH
 

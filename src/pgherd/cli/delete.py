@@ -22,8 +22,8 @@ from pgherd.client.views.members import pods_of, read_members, server_version
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
-from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.deletion_protection import refusal_for
+from pgherd.facts.objects.config_and_storage import PersistentVolumeClaim
 from pgherd.kube.client import Preconditions
 from pgherd.kube.resources import POSTGRESQLS, SERVICES
 from pgherd.plan.deletion.preview import DeletionPreview, deletion_preview

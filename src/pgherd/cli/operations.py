@@ -21,8 +21,8 @@ from pgherd.client.views.members import Members, read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.conditions.names import ConditionType
 from pgherd.errors import Overloaded, PgherdError, Unreachable
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import read_previous_data
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.reports.upgrades import read_previous_data
 from pgherd.fields.operation_kinds import KINDS
 from pgherd.kube.resources import POSTGRES_OPERATIONS
 from pgherd.plan.steps import describe_impact

@@ -17,7 +17,7 @@ from pgherd.client.manifests.validation import validate_object
 from pgherd.client.session import Session
 from pgherd.client.views.preview import ClusterPreview, Scenario, preview_cluster
 from pgherd.errors import Invalid, KubernetesError, ManifestError, PgherdError
-from pgherd.facts.differences import differences
+from pgherd.facts.objects.differences import differences
 from pgherd.forecast.durations import in_words, roughly
 from pgherd.forecast.forecast import Forecast, ForecastStep
 from pgherd.forecast.similar_steps import similar_steps

@@ -30,7 +30,7 @@ from pgherd.client.views.server_age import read_versions
 from pgherd.errors import KubernetesError, PgherdError, Unreachable
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.members import Member, PatroniCluster
-from pgherd.facts.replication_reports import data_age, replication_fault
+from pgherd.facts.reports.replication_reports import data_age, replication_fault
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.copies import EMPTY_UNLOGGED, NEW_SLOTS
 from pgherd.fields.stops import stop_of

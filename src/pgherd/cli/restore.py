@@ -34,7 +34,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
-from pgherd.facts.replication import COPY_SWITCHES
+from pgherd.facts.databases.replication import COPY_SWITCHES
 from pgherd.fields.copies import EMPTY_UNLOGGED, NEW_PASSWORDS, NO_OTHER_PASSWORDS
 from pgherd.kube.resources import POSTGRESQLS
 from pgjobs.remote_access import CLEAR_PASSWORDS

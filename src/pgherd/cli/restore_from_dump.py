@@ -35,7 +35,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.overview import find
 from pgherd.desired.labels import LOGICAL_BACKUP
 from pgherd.errors import Forbidden, Invalid, NotFound, Overloaded, PgherdError, Unreachable
-from pgherd.facts.member_volumes import MemberVolumes
+from pgherd.facts.volumes.member_volumes import MemberVolumes
 from pgherd.kube.client import LogOptions
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import CLAIMS, CRON_JOBS, JOBS, PODS, POSTGRESQLS, STATEFUL_SETS

@@ -30,8 +30,8 @@ from pgherd.client.settings import UnknownSettings, readable
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import Overloaded, PgherdError, Unreachable
-from pgherd.facts.merge_patch import merged
-from pgherd.facts.upgrades import read_previous_data
+from pgherd.facts.objects.merge_patch import merged
+from pgherd.facts.reports.upgrades import read_previous_data
 from pgherd.fields.stops import stop_of
 from pgherd.plan.steps import leaves
 

@@ -12,7 +12,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.client.session import Session
 from pgherd.errors import KubernetesError, Unreachable
 from pgherd.facts.key import Key
-from pgherd.facts.tenants import TenantState
+from pgherd.facts.objects.tenants import TenantState
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRESQLS
 

@@ -29,8 +29,8 @@ from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Scenario
 from pgherd.errors import PgherdError, UnknownJob
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import PreviousData, read_previous_data
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.reports.upgrades import PreviousData, read_previous_data
 from pgherd.fields.copies import EMPTY_UNLOGGED
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
 from pgherd.kube.jobs import submit

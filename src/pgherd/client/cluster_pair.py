@@ -8,7 +8,7 @@ from pgherd.client.credentials import credentials
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import read_members
 from pgherd.errors import Forbidden
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 
 
 async def password_warnings(session: ReadingSession, source: str, standby: str) -> list[str]:

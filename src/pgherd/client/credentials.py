@@ -8,7 +8,7 @@ from urllib.parse import quote
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import Members
 from pgherd.desired.databases.uri_variants import RECOMMENDED
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret_owner import claimed_by
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import SECRETS

@@ -9,11 +9,11 @@ from typing import Any
 from pgherd.client.objects import Object
 from pgherd.client.session import Session
 from pgherd.errors import AlreadyExists, Forbidden, PgherdError
-from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.deletion_protection import free_name_record
 from pgherd.facts.key import Key
+from pgherd.facts.objects.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.secret_owner import claimed_by
-from pgherd.facts.volume_kinds import WAL
+from pgherd.facts.volumes.volume_kinds import WAL
 from pgherd.kube.client import Kube, Preconditions, Selection
 from pgherd.kube.resources import CLAIMS, CONFIG_MAPS, PODS, POSTGRESQLS, SECRETS, STATEFUL_SETS, Ref
 from pgjobs.keys import DELETION_CONFIRMED, ONLY_COPY, PROTECTED

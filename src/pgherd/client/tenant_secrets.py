@@ -6,7 +6,7 @@ from contextlib import suppress
 
 from pgherd.client.session import ReadingSession
 from pgherd.errors import Forbidden, NotFound
-from pgherd.facts.tenants import tenant_with
+from pgherd.facts.objects.tenants import tenant_with
 from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRESQLS
 
 

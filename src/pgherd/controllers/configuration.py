@@ -11,9 +11,9 @@ from pgherd.api.configuration.crd_form import default_configuration, overridden,
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.startup import overrides
 from pgherd.errors import Fault, ManifestError
-from pgherd.facts.config_and_storage import ConfigMap
-from pgherd.facts.shared_objects import CustomObject
-from pgherd.facts.view import View, fields
+from pgherd.facts.objects.config_and_storage import ConfigMap
+from pgherd.facts.objects.shared_objects import CustomObject
+from pgherd.facts.objects.view import View, fields
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS, Ref
 

@@ -12,7 +12,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from pgherd.act.outcome import Outcome
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.key import Key
 from pgherd.facts.members import MemberRole
 from pgherd.facts.observed import Observed

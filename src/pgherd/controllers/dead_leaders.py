@@ -26,9 +26,9 @@ from pgherd.desired.databases.rotation import NEXT_PASSWORD
 from pgherd.errors import NotLeading, PgherdError
 from pgherd.facts.draining_nodes import shut_down
 from pgherd.facts.key import Key
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod
-from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.secret import Secret
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube

@@ -21,9 +21,9 @@ from pgherd.controllers.forecasts import Forecasts
 from pgherd.controllers.report import is_transient
 from pgherd.controllers.write_pauses import WritePauses
 from pgherd.errors import AlreadyExists, Forbidden, Invalid, NotFound, NotLeading, PgherdError
-from pgherd.facts.config_and_storage import ConfigMap
 from pgherd.facts.key import Key
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.config_and_storage import ConfigMap
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.history import causes, recording
 from pgherd.history.causes import News
 from pgherd.history.failovers import Leadership, leadership_of, new_failovers, note_leadership

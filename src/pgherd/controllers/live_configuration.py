@@ -24,8 +24,8 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.controllers.configuration import ConfigurationSource, content_of, read_configuration
 from pgherd.errors import Forbidden, ManifestError, NotFound, NotLeading, PgherdError
-from pgherd.facts.shared_objects import CustomObject, ObjectReference
-from pgherd.facts.view import View, fields
+from pgherd.facts.objects.shared_objects import CustomObject, ObjectReference
+from pgherd.facts.objects.view import View, fields
 from pgherd.kube.caches import STEADY
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import NORMAL, WARNING, Recorder

@@ -7,7 +7,7 @@ to delete the databases, so they keep running until the CRD and the manifests ar
 from __future__ import annotations
 
 from pgherd.errors import Forbidden
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS, POSTGRESQLS
 from pgherd.plan.plan import Blocked

@@ -36,11 +36,11 @@ from pgherd.controllers.surveys import Surveys
 from pgherd.controllers.tenants.rounds import TenantRounds
 from pgherd.controllers.unfinished import Unfinished, all_transient
 from pgherd.errors import NotLeading, PgherdError
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.key import Key
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.observed import Observed
-from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.queue import Priority, Queue
 from pgherd.kube.resources import (
     CLAIMS,

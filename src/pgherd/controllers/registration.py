@@ -22,8 +22,8 @@ from pgherd import __version__
 from pgherd.api.configuration.startup import DefinitionWait
 from pgherd.api.release import with_release
 from pgherd.errors import Forbidden, KubernetesError, PgherdError
-from pgherd.facts import fingerprint
-from pgherd.facts.shared_objects import CustomResourceDefinition
+from pgherd.facts.objects import fingerprint
+from pgherd.facts.objects.shared_objects import CustomResourceDefinition
 from pgherd.kube.adoption import adopt
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS

@@ -20,9 +20,9 @@ from pgherd.conditions.problems import is_problem
 from pgherd.controllers.events import EventMessage, event_of, failover_event, failure_reason
 from pgherd.errors import Conflict, NotFound, Overloaded, PgherdError, Unreachable
 from pgherd.facts.key import Key
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.shared_objects import ObjectReference
 from pgherd.facts.observed import Observed
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.shared_objects import ObjectReference
 from pgherd.history.ledger import Cause
 from pgherd.kube.client import Kube
 from pgherd.kube.events import BURST, Recorder

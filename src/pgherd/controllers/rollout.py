@@ -15,7 +15,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.windows import read_opening
 from pgherd.errors import NotFound
 from pgherd.facts.key import Key
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.rollout_slots import RolloutSlots, rollout_slots
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube

@@ -18,7 +18,7 @@ from pgherd.controllers.report import is_transient
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.kube.queue import Queue
 from pgherd.plan.pair.observation import poll_interval

@@ -20,9 +20,9 @@ from pgherd.controllers.report import Reporter
 from pgherd.errors import Conflict, NotFound, PgherdError
 from pgherd.facts.draining_nodes import lost
 from pgherd.facts.key import Key
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod
-from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Preconditions
 from pgherd.kube.heartbeats import Heartbeats

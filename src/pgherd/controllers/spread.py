@@ -20,8 +20,8 @@ from typing import NoReturn
 
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.draining_nodes import lost
-from pgherd.facts.pods import Pod
-from pgherd.facts.shared_objects import Node
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.shared_objects import Node
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Preconditions, Selection
 from pgherd.kube.resources import PODS

@@ -24,7 +24,7 @@ from pgherd.desired.pods.resources import RequestedResources, container_resource
 from pgherd.desired.pods.security import container_security, pod_security
 from pgherd.desired.pods.statefulset import claim_spec
 from pgherd.desired.pods.volumes import POSTGRES, Placement, pod_volumes
-from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.volumes.volume_layout import VolumeLayout
 
 #: Seconds for which a finished pod keeps its log, and its volume.
 _TTL = 3600

@@ -18,20 +18,20 @@ from pgherd.api.manifest.volume import Volume, WalVolume
 from pgherd.desired.store import StoreChoice, configured_store
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.capacities import Capacities
-from pgherd.facts.declared import NOTHING_DECLARED, Declared
-from pgherd.facts.inheritance import NOTHING_INHERITED, Inheritance
-from pgherd.facts.last_working import FailedChange, LastWorking
+from pgherd.facts.databases.declared import NOTHING_DECLARED, Declared
+from pgherd.facts.databases.user_lists import UserList
 from pgherd.facts.moved_slot import MovedSlot
 from pgherd.facts.named_objects import InfrastructureRole
+from pgherd.facts.objects.teams import Teams
+from pgherd.facts.records.inheritance import NOTHING_INHERITED, Inheritance
+from pgherd.facts.records.last_working import FailedChange, LastWorking
+from pgherd.facts.records.template_check import NO_CHECK, TemplateCheck
+from pgherd.facts.reports.wal_volume import WalSetup
 from pgherd.facts.secret import Secret
 from pgherd.facts.store import Store, StoreKind
-from pgherd.facts.teams import Teams
-from pgherd.facts.template_check import NO_CHECK, TemplateCheck
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.user_lists import UserList
 from pgherd.facts.verdicts import Verdicts
-from pgherd.facts.volume_kinds import DATA, WAL, VolumeKind
-from pgherd.facts.wal_volume import WalSetup
+from pgherd.facts.volumes.volume_kinds import DATA, WAL, VolumeKind
 from pgjobs.wal_volume import Stage
 
 T = TypeVar("T")

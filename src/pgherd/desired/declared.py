@@ -5,8 +5,8 @@ from __future__ import annotations
 from pgherd.desired.context import Context
 from pgherd.desired.databases.schemas import desired_schemas
 from pgherd.desired.streams.slots import desired_slots
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.tenants import TenantState, listed_tenants
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.tenants import TenantState, listed_tenants
 from pgherd.fields.paths import path_of
 from pgjobs.declared import Declared
 

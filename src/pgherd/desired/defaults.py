@@ -1,4 +1,4 @@
-"""Gives a cluster the safe defaults, or the earlier ones that it keeps (:mod:`pgherd.facts.inheritance`).
+"""Gives a cluster the safe defaults, or the earlier ones that it keeps (:mod:`pgherd.facts.records.inheritance`).
 
 Invariant: a field of the manifest, or an option that the user wrote, takes precedence over both.
 """
@@ -10,7 +10,7 @@ from dataclasses import replace
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.manifest.server import SYNCHRONOUS_TIMEOUT_SECONDS, Patroni
 from pgherd.desired.context import Context
-from pgherd.facts.inheritance import EarlierDefault
+from pgherd.facts.records.inheritance import EarlierDefault
 
 
 def with_defaults(ctx: Context) -> Context:

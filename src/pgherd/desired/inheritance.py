@@ -26,7 +26,11 @@ from pgherd.desired.pods.sidecars import command_digest
 from pgherd.desired.pods.store import BOOTSTRAP_LABELS
 from pgherd.desired.poolers.auth_type import AUTH_TYPE
 from pgherd.desired.poolers.settings import pooler_section, poolers
-from pgherd.facts.inheritance import (
+from pgherd.facts.objects.services import Service
+from pgherd.facts.objects.view import View, fields
+from pgherd.facts.objects.workloads import CronJob, Deployment, StatefulSet
+from pgherd.facts.observed import Observed
+from pgherd.facts.records.inheritance import (
     NOTHING_INHERITED,
     EarlierDefault,
     Inheritance,
@@ -35,11 +39,7 @@ from pgherd.facts.inheritance import (
     record_with_defaults,
     recorded_inheritance,
 )
-from pgherd.facts.observed import Observed
 from pgherd.facts.recovery_review import recovery_reports
-from pgherd.facts.services import Service
-from pgherd.facts.view import View, fields
-from pgherd.facts.workloads import CronJob, Deployment, StatefulSet
 from pgjobs.keys import TAKEN_OVER
 from pgjobs.member_settings import KEPT_DEFAULTS
 

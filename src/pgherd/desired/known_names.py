@@ -25,8 +25,8 @@ from pgherd.desired.names import (
 )
 from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.streams.event_streams import stream_object_names
-from pgherd.facts.last_working import record_name
 from pgherd.facts.patroni_state import StateKey
+from pgherd.facts.records.last_working import record_name
 
 
 def known_names(ctx: Context) -> Mapping[str, tuple[str, ...]]:

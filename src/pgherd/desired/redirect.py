@@ -23,7 +23,7 @@ from urllib.parse import parse_qsl, quote, unquote, urlsplit
 import msgspec
 
 from pgherd.desired.databases.secrets import encoded_secret
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgjobs.keys import APPLIED, REDIRECT, REDIRECT_DATABASES
 

@@ -22,7 +22,7 @@ from msgspec.structs import replace
 from pgherd.api.configuration.etcd import etcd_hosts
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.errors import Fault
-from pgherd.facts.inheritance import Kept
+from pgherd.facts.records.inheritance import Kept
 from pgherd.facts.store import ETCD3_ADDRESSES, IN_CONFIG_MAPS, IN_ENDPOINTS, Store, StoreKind
 
 SEVERAL_MEMBERS = "it has several members"

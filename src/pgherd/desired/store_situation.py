@@ -11,11 +11,11 @@ from pgherd.desired.inheritance import has_inheritance
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.store import ADOPTED, SEVERAL_MEMBERS, Situation, StoreChoice, choose_store
 from pgherd.facts.admission import is_being_restored
-from pgherd.facts.inheritance import Kept
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.no_data import never_started
+from pgherd.facts.objects.services import ENDPOINT_SLICE, Service
 from pgherd.facts.observed import Observed
-from pgherd.facts.services import ENDPOINT_SLICE, Service
+from pgherd.facts.records.inheritance import Kept
 from pgherd.facts.store import IN_ENDPOINTS, Store
 from pgjobs.keys import STORE_MOVING
 

@@ -27,7 +27,7 @@ from pgherd.desired.pods.security import container_security, pod_security
 from pgherd.desired.pods.store import FILE_VARIABLES
 from pgherd.desired.version import desired_version, may_upgrade, upgrade_target
 from pgherd.facts.extensions import VARIABLE
-from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.volumes.volume_layout import VolumeLayout
 from pgjobs.image_needs import ARCHIVE_VARIABLE, NEEDS_VARIABLE, Needs
 from pgjobs.keys import CHECK_OMISSIONS, GUARDS_SORT_ORDER
 from pgjobs.older_servers import OVERRIDE, refusal, step_back

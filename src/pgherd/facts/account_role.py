@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.facts.fingerprint import MANAGER, ZALANDO_MANAGERS
+from pgherd.facts.objects.fingerprint import MANAGER, ZALANDO_MANAGERS
 from pgjobs.keys import WRITTEN_ROLE
 
 IRSA_ANNOTATION = "eks.amazonaws.com/role-arn"

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from pgherd.facts.instances import Instance
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import StateKey
-from pgherd.facts.view import View
 from pgjobs.admission import Request, copied_from, request_in
 from pgjobs.keys import MADE_FOR
 

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.api.quantity import parse
 from pgherd.facts.instances import Instance
-from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.observed import Observed
-from pgherd.facts.volume_kinds import WAL, VolumeKind
-from pgherd.facts.wal_volume import wal_report
+from pgherd.facts.reports.wal_volume import wal_report
+from pgherd.facts.volumes.member_volumes import MemberVolumes
+from pgherd.facts.volumes.volume_kinds import WAL, VolumeKind
 from pgjobs.keys import VOLUME_ADJUSTED
 from pgjobs.wal_volume import Stage
 

@@ -9,8 +9,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from pgherd.facts.key import Key
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.view import fields
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import fields
 from pgjobs.free_name import record_name
 from pgjobs.keys import DELETION_CONFIRMED
 

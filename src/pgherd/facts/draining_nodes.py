@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Iterable, Mapping
 
-from pgherd.facts.shared_objects import Node
+from pgherd.facts.objects.shared_objects import Node
 
 CORDONED, TAINTED = "cordoned", "tainted with "
 CONTROL_PLANE_LABEL = ("master", "true")

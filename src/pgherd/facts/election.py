@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
-from pgherd.facts.upgrades import previous_data
+from pgherd.facts.reports.upgrades import previous_data
 from pgjobs.keys import ELECTION_REPORT
 from pgjobs.right_to_lead import EMPTY, Comparison, Report, compare, parse_report
 

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.api.manifest.extensions import Extension
-from pgherd.facts.pods import Pod
-from pgherd.facts.requested_images import requested_images
-from pgherd.facts.shared_objects import Node
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.requested_images import requested_images
+from pgherd.facts.objects.shared_objects import Node
 
 VARIABLE = "PGHERD_EXTENSIONS"
 """Variable of the database container: ``spec.extensions`` as JSON."""

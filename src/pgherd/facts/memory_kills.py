@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.pods import Pod
 
 REPORTED_FOR = timedelta(minutes=3)
 """Long enough for the alert PostgresSlow."""

@@ -13,34 +13,34 @@ from functools import cached_property
 
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.errors import ManifestError
-from pgherd.facts import fingerprint
 from pgherd.facts.account_role import AccountRole
-from pgherd.facts.catalogs import Catalogs, Creation
-from pgherd.facts.config_and_storage import PersistentVolumeClaim, SecretObject
+from pgherd.facts.databases.catalogs import Catalogs, Creation
+from pgherd.facts.databases.replication import Replication
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
-from pgherd.facts.logins import PendingLogin
-from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.members import Configuration, PatroniCluster, patroni_major
 from pgherd.facts.named_objects import NamedObjects
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects import fingerprint
+from pgherd.facts.objects.config_and_storage import PersistentVolumeClaim, SecretObject
+from pgherd.facts.objects.logins import PendingLogin
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.services import NamespacePolicies
+from pgherd.facts.objects.teams import Teams
+from pgherd.facts.objects.view import View, fields
+from pgherd.facts.objects.workloads import Deployment, LabelSelector, StatefulSet
 from pgherd.facts.patroni_state import PatroniState
-from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import LABEL, Gate, RunningPooler, gates_of, running_poolers
-from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.refusals import Refusals
-from pgherd.facts.replication import Replication
 from pgherd.facts.secret_owner import Recipient
-from pgherd.facts.services import NamespacePolicies
 from pgherd.facts.source import Follower, Partner, Server, Source, SourceCluster
 from pgherd.facts.store import Store, recorded_store
-from pgherd.facts.teams import Teams
 from pgherd.facts.temporary_clone import is_temporary_clone
 from pgherd.facts.trials import NO_RESULTS, TrialResults
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View, fields
-from pgherd.facts.volume_kinds import DATA, KINDS, WAL, VolumeKind
-from pgherd.facts.workloads import Deployment, LabelSelector, StatefulSet
+from pgherd.facts.volumes.member_volumes import MemberVolumes
+from pgherd.facts.volumes.volume_kinds import DATA, KINDS, WAL, VolumeKind
 from pgherd.fields.stops import Stop, stop_of
 from pgjobs.image_needs import Needs
 from pgjobs.keys import RECORDED_STORE

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
-from pgherd.facts.pods import Pod, has_container_error, troubles
+from pgherd.facts.objects.pods import Pod, has_container_error, troubles
+from pgherd.facts.objects.workloads import Deployment
 from pgherd.facts.refusals import quote
-from pgherd.facts.workloads import Deployment
 
 LABEL = "connection-pooler"
 """On the pods of a pooler: its name (spec objects 1.2)."""

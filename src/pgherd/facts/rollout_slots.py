@@ -15,7 +15,7 @@ from datetime import datetime, timedelta
 
 from pgherd.conditions.names import ConditionType
 from pgherd.facts.key import Key
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgjobs.keys import ROLLOUT_SLOT
 
 RECOVERY_TIMEOUT = timedelta(minutes=5)

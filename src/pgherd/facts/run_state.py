@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from enum import Enum, auto
 
-from pgherd.facts.member_volumes import MemberVolumes
-from pgherd.facts.pods import Pod
-from pgherd.facts.workloads import StatefulSet
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.workloads import StatefulSet
+from pgherd.facts.volumes.member_volumes import MemberVolumes
 
 
 class RunState(Enum):

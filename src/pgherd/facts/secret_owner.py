@@ -15,8 +15,8 @@ from collections.abc import Container
 from dataclasses import dataclass
 
 from pgherd.facts.key import Key
+from pgherd.facts.objects.view import View
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgjobs.keys import SECRET_CLUSTER, SECRET_ORIGINAL
 
 CONSENT = "pgherd-consent"

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.key import Key
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.patroni_state import LeaderPosition
 from pgherd.facts.run_state import RunState
 from pgherd.facts.unknown import Unknown

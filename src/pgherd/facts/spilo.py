@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pgherd.facts.member_settings import knows_settings
 from pgherd.facts.observed import Observed
+from pgherd.facts.reports.member_settings import knows_settings
 
 
 def runs_spilo(observed: Observed) -> bool:

@@ -11,7 +11,7 @@ import re
 from collections.abc import Collection, Mapping
 from datetime import UTC, datetime, timedelta
 
-from pgherd.facts.view import View
+from pgherd.facts.objects.view import View
 from pgjobs.keys import CLONE_LIFETIME, CLONE_REFRESH, CLONE_UNTIL, CREATED_FOR_CLONE
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from pgherd.facts.pods import Pod
-from pgherd.facts.shared_objects import Node
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.shared_objects import Node
 
 ZONE = "topology.kubernetes.io/zone"
 """Label of a node."""

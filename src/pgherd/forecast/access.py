@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.contents import Contents
-from pgherd.facts.declared import Grant, GrantFacts
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.contents import Contents
+from pgherd.facts.databases.declared import Grant, GrantFacts
 from pgherd.forecast.draft import Draft
 from pgherd.plan.databases.access_steps import (
     AdmitGuests,

@@ -18,7 +18,7 @@ from pgherd.desired.databases.search_paths import OWN_PATH
 from pgherd.desired.databases.secrets import encoded, encoded_secret
 from pgherd.desired.databases.teams import LEFT
 from pgherd.desired.streams.replication import PUBLISHED
-from pgherd.facts.catalogs import (
+from pgherd.facts.databases.catalogs import (
     DONE,
     PENDING,
     SEARCH_PATH,
@@ -29,14 +29,14 @@ from pgherd.facts.catalogs import (
     Override,
     RoleFacts,
 )
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.contents import Contents, FunctionFacts, LookupFacts, PublicationFacts
-from pgherd.facts.declared import GrantFacts
-from pgherd.facts.decoding import from_wire, plain
-from pgherd.facts.schemas import Schemas
+from pgherd.facts.databases.contents import Contents, FunctionFacts, LookupFacts, PublicationFacts
+from pgherd.facts.databases.declared import GrantFacts
+from pgherd.facts.databases.schemas import Schemas
+from pgherd.facts.databases.verifiers import MD5, Verifier
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.decoding import from_wire, plain
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import LoginRefused, Unknown
-from pgherd.facts.verifiers import MD5, Verifier
 from pgherd.forecast import access, schemas
 from pgherd.forecast.draft import Draft
 from pgherd.forecast.world import STAND_IN, World

@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
-from pgherd.facts.estimates import Estimates
+from pgherd.facts.reports.estimates import Estimates
 from pgherd.plan.operations.steps import ForOperation, SubmitJob
 from pgherd.plan.steps import Impact, RecreatePod, Step
 

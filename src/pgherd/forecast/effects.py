@@ -9,15 +9,15 @@ from typing import Any
 import msgspec
 
 from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
-from pgherd.facts.archive import TAG
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster, PendingChange
-from pgherd.facts.merge_patch import merged
-from pgherd.facts.metadata import OwnerReference
-from pgherd.facts.operations import OperationStatus, PostgresOperation
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.merge_patch import merged
+from pgherd.facts.objects.metadata import OwnerReference
+from pgherd.facts.objects.operations import OperationStatus, PostgresOperation
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.view import View
+from pgherd.facts.reports.archive import TAG
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgherd.forecast import databases
 from pgherd.forecast.members import promote_member, started
 from pgherd.forecast.objects import VIEWS, applied, by_others, created, finished_pod

@@ -20,10 +20,10 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.operation import Phase
 from pgherd.errors import ManifestError
-from pgherd.facts.estimates import estimates_of
+from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import NOT_ASKED, Observed
+from pgherd.facts.reports.estimates import estimates_of
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import fields
 from pgherd.forecast.durations import NOTHING_MEASURED, START_OF_A_POD, Durations
 from pgherd.forecast.effects import take_effects
 from pgherd.forecast.first_data import first_data_notes

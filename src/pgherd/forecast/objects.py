@@ -6,14 +6,14 @@ from typing import Any
 
 import msgspec
 
-from pgherd.facts import decoding, fingerprint
-from pgherd.facts.config_and_storage import ConfigMap, PersistentVolumeClaim, SecretObject
-from pgherd.facts.event_streams import FabricEventStream
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.pods import Pod
-from pgherd.facts.services import Endpoints, NetworkPolicy, Service
-from pgherd.facts.view import View
-from pgherd.facts.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
+from pgherd.facts.objects import decoding, fingerprint
+from pgherd.facts.objects.config_and_storage import ConfigMap, PersistentVolumeClaim, SecretObject
+from pgherd.facts.objects.event_streams import FabricEventStream
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.services import Endpoints, NetworkPolicy, Service
+from pgherd.facts.objects.view import View
+from pgherd.facts.objects.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
 from pgherd.plan.comparison.template import is_new_template
 from pgherd.plan.databases.secrets import without_content
 from pgherd.plan.steps import Manifest

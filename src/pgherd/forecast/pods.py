@@ -13,9 +13,9 @@ import msgspec
 
 from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.instances import Instance
-from pgherd.facts.view import View, fields
-from pgherd.facts.volume_kinds import WAL
-from pgherd.facts.workloads import Deployment, StatefulSet
+from pgherd.facts.objects.view import View, fields
+from pgherd.facts.objects.workloads import Deployment, StatefulSet
+from pgherd.facts.volumes.volume_kinds import WAL
 from pgherd.forecast.members import unapplied_decreases
 from pgherd.forecast.objects import by_others, pod
 from pgherd.forecast.world import World

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from pgherd.facts.schemas import Creator, ExtensionFacts, SchemaFacts, Schemas
+from pgherd.facts.databases.schemas import Creator, ExtensionFacts, SchemaFacts, Schemas
 from pgherd.forecast.draft import Draft
 from pgherd.plan.databases.schema_steps import (
     AlterDefaultPrivileges,

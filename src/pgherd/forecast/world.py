@@ -18,10 +18,10 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster, PendingChange
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import PatroniState
 from pgherd.facts.secret import Secret
-from pgherd.facts.view import View
 from pgherd.forecast.draft import Draft
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.context import build_context

@@ -14,10 +14,10 @@ from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.columns import UNPROCESSED
-from pgherd.facts.differences import compare
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.view import fields
+from pgherd.facts.objects.differences import compare
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import fields
 from pgherd.fields.paths import SENSITIVE
 from pgherd.history.edits import creation_of, edits_between
 from pgherd.history.ledger import Cause, Ledger, Origin

@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from pgherd.facts.differences import REDACTED, by_name, shown_value
+from pgherd.facts.objects.differences import REDACTED, by_name, shown_value
 from pgherd.fields.paths import path_of
 from pgherd.history.ledger import Edit
 

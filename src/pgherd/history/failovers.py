@@ -17,7 +17,7 @@ from datetime import UTC, datetime, timedelta
 
 import msgspec
 
-from pgherd.facts.differences import Difference
+from pgherd.facts.objects.differences import Difference
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import PatroniState
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin

@@ -8,7 +8,7 @@ from typing import Any
 
 import msgspec
 
-from pgherd.facts.differences import Difference
+from pgherd.facts.objects.differences import Difference
 from pgherd.plan.steps import Impact
 
 _QUIET = frozenset({Impact.NONE, Impact.RELOAD})

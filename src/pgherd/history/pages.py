@@ -19,8 +19,8 @@ from typing import Any
 
 import msgspec
 
-from pgherd.facts.config_and_storage import HISTORY
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.config_and_storage import HISTORY
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.history.ledger import Entry, Ledger
 
 ACID = "acid.zalan.do/v1"

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.history.ledger import Cause, Ledger, Origin, Request
 from pgherd.plan.operations.steps import EndMigration, ForOperation
 

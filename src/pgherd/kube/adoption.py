@@ -3,7 +3,7 @@
 Server-side apply removes only fields that its own manager owns. Fields that the Zalando operator wrote belong to the
 entry ``postgres-operator``/``Update``, so obsolete ones would stay forever (kubernetes/kubernetes#99003). Before the
 first apply (``Metadata.adoptable``), that entry is therefore transferred to our manager, as client-go's ``csaupgrade``
-does. The next apply keeps the desired fields and removes the rest (:mod:`pgherd.facts.adopted_fields`).
+does. The next apply keeps the desired fields and removes the rest (:mod:`pgherd.facts.objects.adopted_fields`).
 
 The transfer is one JSON patch of ``managedFields``, conditional on the version that was read. It is idempotent.
 """
@@ -14,9 +14,9 @@ from collections.abc import Container, Mapping
 from typing import Any
 
 from pgherd.errors import Conflict, Invalid
-from pgherd.facts import fingerprint
-from pgherd.facts.adopted_fields import ZALANDO_OWNERS, transferred
-from pgherd.facts.fingerprint import MANAGER, ZALANDO_MANAGERS
+from pgherd.facts.objects import fingerprint
+from pgherd.facts.objects.adopted_fields import ZALANDO_OWNERS, transferred
+from pgherd.facts.objects.fingerprint import MANAGER, ZALANDO_MANAGERS
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import resource_of
 

@@ -15,10 +15,10 @@ from dataclasses import dataclass, replace
 from typing import Any, NoReturn, TypeVar, cast
 
 from pgherd.facts.key import Key
-from pgherd.facts.logins import SIGNER, LoginRequest
-from pgherd.facts.shared_objects import Node
-from pgherd.facts.teams import PostgresTeam
-from pgherd.facts.view import View
+from pgherd.facts.objects.logins import SIGNER, LoginRequest
+from pgherd.facts.objects.shared_objects import Node
+from pgherd.facts.objects.teams import PostgresTeam
+from pgherd.facts.objects.view import View
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.informer import Informer, Refusal, Timing
 from pgherd.kube.optional import follow, log_refusals

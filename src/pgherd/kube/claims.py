@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pgherd.facts.config_and_storage import PersistentVolumeClaim
+from pgherd.facts.objects.config_and_storage import PersistentVolumeClaim
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.resources import CLAIMS
 

@@ -20,7 +20,7 @@ from typing import Any, Protocol, TypeVar
 import aiohttp
 
 from pgherd.errors import NotFound
-from pgherd.facts import decoding, fingerprint
+from pgherd.facts.objects import decoding, fingerprint
 from pgherd.kube import credentials, views
 from pgherd.kube.budget import Budget
 from pgherd.kube.call import Call, TimeLimits

@@ -35,7 +35,7 @@ from datetime import UTC, datetime
 from typing import Any, NoReturn
 
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, NotFound, NotLeading, PgherdError
-from pgherd.facts.shared_objects import Lease
+from pgherd.facts.objects.shared_objects import Lease
 from pgherd.kube.client import Kube
 from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.kube.lock import KINDS, Lock

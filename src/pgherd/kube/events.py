@@ -21,7 +21,7 @@ from hashlib import blake2b
 from typing import Any, NoReturn
 
 from pgherd.errors import AlreadyExists, NotFound, PgherdError
-from pgherd.facts.shared_objects import ObjectReference
+from pgherd.facts.objects.shared_objects import ObjectReference
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import EVENTS
 

@@ -5,7 +5,7 @@ Kubernetes waits for about five renewals. Times are those of this process, so th
 
 from __future__ import annotations
 
-from pgherd.facts.shared_objects import Lease
+from pgherd.facts.objects.shared_objects import Lease
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.informer import Informer
 from pgherd.kube.resources import LEASES

@@ -37,9 +37,9 @@ import aiohttp
 import msgspec
 
 from pgherd.errors import Forbidden, Gone, KubernetesError, NotFound, PgherdError, Unreachable
-from pgherd.facts import decoding
 from pgherd.facts.key import Key
-from pgherd.facts.view import View
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.view import View
 from pgherd.kube import api_errors, views
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.reader import PAGE

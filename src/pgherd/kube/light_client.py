@@ -7,7 +7,7 @@ from contextlib import AbstractAsyncContextManager
 from enum import StrEnum
 from typing import Any, Protocol, TypeVar
 
-from pgherd.facts import decoding, fingerprint
+from pgherd.facts.objects import decoding, fingerprint
 from pgherd.kube.call import Call, Fetcher
 from pgherd.kube.reader import Reader
 from pgherd.kube.resources import Ref, Resource

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from pgherd.errors import Forbidden
-from pgherd.facts.shared_objects import Lease, LeaseSpec
+from pgherd.facts.objects.shared_objects import Lease, LeaseSpec
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES, Ref, Resource
 from pgjobs.keys import OPERATOR_ADDRESS

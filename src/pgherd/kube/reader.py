@@ -14,7 +14,7 @@ from typing import TypeVar
 import msgspec
 
 from pgherd.errors import KubernetesError, NotFound
-from pgherd.facts import decoding
+from pgherd.facts.objects import decoding
 from pgherd.kube import views
 from pgherd.kube.call import Call, Fetcher, TimeLimits
 from pgherd.kube.resources import Ref, Resource

@@ -1,7 +1,7 @@
 """The Kubernetes kinds that pgherd reads or writes, each with the view that it is decoded into.
 
 A :class:`Resource` names a collection of the API, a :class:`Ref` one object in it. Both carry the type of the view, so
-``await kube.get(PODS.at(namespace, name))`` is a :class:`~pgherd.facts.pods.Pod`.
+``await kube.get(PODS.at(namespace, name))`` is a :class:`~pgherd.facts.objects.pods.Pod`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Generic, TypeVar
 
 from pgherd.errors import PgherdError
-from pgherd.facts import (
+from pgherd.facts.objects import (
     config_and_storage,
     event_streams,
     logins,
@@ -24,7 +24,7 @@ from pgherd.facts import (
     tenants,
     workloads,
 )
-from pgherd.facts.view import View
+from pgherd.facts.objects.view import View
 
 T = TypeVar("T")
 

@@ -12,14 +12,14 @@ from typing import Any
 
 import msgspec
 
-from pgherd.facts.config_and_storage import HISTORY, ConfigMap
 from pgherd.facts.draining_nodes import lost
-from pgherd.facts.pods import Pod
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.services import Endpoints
-from pgherd.facts.shared_objects import Node
-from pgherd.facts.usage import TAG as USAGE
-from pgherd.facts.view import View
+from pgherd.facts.objects.config_and_storage import HISTORY, ConfigMap
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.services import Endpoints
+from pgherd.facts.objects.shared_objects import Node
+from pgherd.facts.objects.view import View
+from pgherd.facts.reports.usage import TAG as USAGE
 
 # Patroni's heartbeat on <c>-leader, or on the Endpoints <c>; its `leader` annotation is not among these.
 HEARTBEAT = frozenset({"renewTime", "optime", "slots", "retain_slots", "failsafe"})

@@ -17,10 +17,10 @@ from operator import attrgetter
 from typing import Any, Generic, TypeVar
 
 from pgherd.facts.key import Key
-from pgherd.facts.logins import LoginRequest
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.tenants import DatabaseRequest
-from pgherd.facts.view import View
+from pgherd.facts.objects.logins import LoginRequest
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.objects.tenants import DatabaseRequest
+from pgherd.facts.objects.view import View
 from pgherd.kube.resources import POSTGRESQLS, Resource
 from pgherd.kube.significance import SIGNIFICANCE
 

@@ -11,8 +11,8 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
-from pgherd.facts.decoding import decode, decoder, from_wire
-from pgherd.facts.metadata import Metadata
+from pgherd.facts.objects.decoding import decode, decoder, from_wire
+from pgherd.facts.objects.metadata import Metadata
 
 T = TypeVar("T")
 

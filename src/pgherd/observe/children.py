@@ -15,7 +15,7 @@ from typing import Any
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.errors import Forbidden, NotFound
 from pgherd.facts.key import Key
-from pgherd.facts.view import View
+from pgherd.facts.objects.view import View
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.resources import (

@@ -27,15 +27,15 @@ from pgherd.desired.databases.roles import DesiredRoles, desired_roles
 from pgherd.desired.per_context import per_context
 from pgherd.desired.replicas import replica_count
 from pgherd.errors import DatabaseError, Unreachable
-from pgherd.facts.catalogs import Catalogs, Creation
-from pgherd.facts.contents import Contents
-from pgherd.facts.declared import Declared
-from pgherd.facts.inspection import inspection
+from pgherd.facts.databases.catalogs import Catalogs, Creation
+from pgherd.facts.databases.contents import Contents
+from pgherd.facts.databases.declared import Declared
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
-from pgherd.facts.logins import login_role
 from pgherd.facts.members import MemberRole
+from pgherd.facts.objects.logins import login_role
 from pgherd.facts.observed import NOT_ASKED, Observed
+from pgherd.facts.reports.inspection import inspection
 from pgherd.facts.unknown import LoginRefused, Unknown
 from pgherd.lanes import computed
 from pgherd.observe.passwords import PasswordChecks

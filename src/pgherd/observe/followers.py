@@ -10,13 +10,13 @@ from pgherd.desired.context import Context
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.key import Key
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.replication_reports import timestamp
+from pgherd.facts.reports.replication_reports import timestamp
 from pgherd.facts.run_state import has_members, needs_start
 from pgherd.facts.source import Follower
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.observe.patroni_state import RESOURCES, record_of

@@ -8,7 +8,7 @@ from types import MappingProxyType
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
-from pgherd.facts.pods import Pod, has_container_error, troubles
+from pgherd.facts.objects.pods import Pod, has_container_error, troubles
 from pgherd.facts.unknown import Unknown
 from pgjobs.keys import READS, ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
 

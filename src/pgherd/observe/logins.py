@@ -6,7 +6,7 @@ import msgspec
 
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
-from pgherd.facts.logins import LoginRequest, PendingLogin
+from pgherd.facts.objects.logins import LoginRequest, PendingLogin
 from pgherd.kube import views
 from pgherd.kube.caches import Caches
 from pgherd.kube.call import Call

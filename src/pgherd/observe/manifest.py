@@ -10,9 +10,9 @@ from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql
 from pgherd.api.manifest.size import too_large
 from pgherd.columns import UNPROCESSED
 from pgherd.errors import ManifestError
-from pgherd.facts.metadata import OwnerReference
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.view import fields
+from pgherd.facts.objects.metadata import OwnerReference
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import fields
 
 
 def read_manifest(resource: PostgresqlResource) -> Postgresql | ManifestError:

@@ -20,7 +20,7 @@ from pgherd.errors import PatroniError, Unreachable
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.members import MemberStatus, PatroniCluster
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.pods import Pod
 from pgherd.facts.unknown import Unknown
 from pgherd.patroni.client import PatroniClient
 from pgjobs.keys import STORE_ERROR

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pgherd.desired.network.network_policy import patroni_policy_name
+from pgherd.facts.objects.services import NamespacePolicies
 from pgherd.facts.observed import Observed
-from pgherd.facts.services import NamespacePolicies
 from pgherd.facts.spilo import runs_spilo
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches

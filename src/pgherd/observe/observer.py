@@ -25,22 +25,22 @@ from pgherd.desired.pods.store import store_references
 from pgherd.desired.server_certificate import server_tls
 from pgherd.desired.store_situation import store_choice
 from pgherd.errors import Forbidden, ManifestError
-from pgherd.facts.archive import archive_of
 from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.draining_nodes import draining, lost
 from pgherd.facts.extensions import have_image_volumes
-from pgherd.facts.fingerprint import Learned
 from pgherd.facts.key import Key
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.named_objects import NamedObjects
+from pgherd.facts.objects.fingerprint import Learned
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.teams import Teams
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.reports.archive import archive_of
 from pgherd.facts.secret_owner import Recipient
 from pgherd.facts.source import SourceCluster
-from pgherd.facts.teams import Teams
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgherd.facts.zones import member_zones
 from pgherd.kube.caches import Caches
 from pgherd.kube.claims import read_claims

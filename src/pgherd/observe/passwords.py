@@ -13,10 +13,10 @@ from dataclasses import replace
 from functools import partial
 
 from pgherd.desired.databases.roles import DesiredRoles
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.verifiers import MOST_ITERATIONS, Verifier, method_of
 from pgherd.facts.key import Key
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import MOST_ITERATIONS, Verifier, method_of
 from pgherd.lanes import computed
 from pgherd.postgres.passwords import hashed
 

@@ -12,6 +12,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
+from pgherd.facts.objects.view import View
+from pgherd.facts.objects.workloads import StatefulSet
 from pgherd.facts.patroni_state import (
     NO_CONFIGURATION,
     LeaderPosition,
@@ -23,8 +25,6 @@ from pgherd.facts.patroni_state import (
 )
 from pgherd.facts.store import IN_ENDPOINTS
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
-from pgherd.facts.workloads import StatefulSet
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
 from pgjobs.keys import ARCHIVED_END, COPY_OF, LOCK_VERSION, UNKNOWN_WAL_END, WAL_END
 from pgjobs.writer import PARAMETER, Record, record_in

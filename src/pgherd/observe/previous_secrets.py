@@ -8,8 +8,8 @@ from pgherd.desired.databases.previous_secrets import by_role, form_in_template,
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.names import secret_name
 from pgherd.facts.key import Key
+from pgherd.facts.objects.view import View
 from pgherd.facts.secret_owner import claimed_by
-from pgherd.facts.view import View
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRESQLS, SECRETS, STATEFUL_SETS
 

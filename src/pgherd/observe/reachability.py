@@ -6,7 +6,7 @@ import asyncio
 import errno
 from collections.abc import Sequence
 
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.pods import Pod
 
 PORT = 5432
 """Members and poolers listen here."""

@@ -7,11 +7,11 @@ from datetime import datetime, timedelta
 from typing import NamedTuple
 
 from pgherd.errors import Forbidden, KubernetesError, Unreachable
+from pgherd.facts.objects.shared_objects import Event
+from pgherd.facts.objects.view import View
+from pgherd.facts.objects.workloads import CronJob
 from pgherd.facts.observed import Observed
 from pgherd.facts.refusals import Refusals, quote
-from pgherd.facts.shared_objects import Event
-from pgherd.facts.view import View
-from pgherd.facts.workloads import CronJob
 from pgherd.kube.reader import Reader, Selection
 from pgherd.kube.resources import EVENTS
 

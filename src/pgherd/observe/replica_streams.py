@@ -9,8 +9,8 @@ import aiohttp
 
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
-from pgherd.facts.pods import Pod
-from pgherd.facts.replica_streams import ReplicaStreams
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.reports.replica_streams import ReplicaStreams
 from pgherd.observe.members import member_statuses
 from pgherd.patroni.answers import view_of_pods
 

@@ -15,10 +15,10 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.context import Context
 from pgherd.desired.streams.slots import DesiredSlot, desired_slots
 from pgherd.errors import DatabaseError, Unreachable
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.replication import DATABASES_SHOWN, NO_ACCESS, Replication
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.replication import DATABASES_SHOWN, NO_ACCESS, Replication
 from pgherd.facts.unknown import Unknown
 from pgherd.observe.manifest import read_status
 from pgherd.postgres.connection import Address, connect

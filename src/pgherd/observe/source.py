@@ -19,7 +19,7 @@ import psycopg
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.errors import DatabaseError, PgherdError, Unreachable
 from pgherd.facts.observed import Observed
-from pgherd.facts.replication_reports import replication_report
+from pgherd.facts.reports.replication_reports import replication_report
 from pgherd.facts.source import Alive, Server, Source, SourceServer
 from pgherd.facts.unknown import Unknown
 from pgherd.postgres.connection import Address, Connection, NotAccepting, connect, fetch

@@ -21,17 +21,17 @@ from pgherd.desired.replicas import replica_count
 from pgherd.errors import ManifestError
 from pgherd.facts.draining_nodes import lost
 from pgherd.facts.key import Key
-from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.members import PatroniCluster
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.services import Service
+from pgherd.facts.objects.workloads import StatefulSet
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.patroni_state import LeaderPosition, PatroniState
-from pgherd.facts.pods import Pod
-from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.run_state import RunState, needs_start, run_state
-from pgherd.facts.services import Service
 from pgherd.facts.source import SourceCluster
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.workloads import StatefulSet
+from pgherd.facts.volumes.member_volumes import MemberVolumes
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import CLAIMS, PODS, POSTGRESQLS, SECRETS, SERVICES, STATEFUL_SETS, Resource
 from pgherd.observe.instances import instances

@@ -10,8 +10,8 @@ from dataclasses import replace
 
 from pgherd.desired.store_situation import was_moved
 from pgherd.errors import Forbidden
+from pgherd.facts.objects.services import Service
 from pgherd.facts.observed import Observed
-from pgherd.facts.services import Service
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.resources import ENDPOINT_SLICES
 

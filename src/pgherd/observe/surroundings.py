@@ -13,10 +13,10 @@ from collections.abc import Iterable, Mapping
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.account_role import AccountRole
-from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.deletion_protection import has_policies
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.workloads import LabelSelector
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.workloads import LabelSelector
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.optional import is_served
 from pgherd.kube.resources import (

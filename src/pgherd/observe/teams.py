@@ -27,8 +27,8 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.types import namespaced
 from pgherd.desired.databases.teams import teams_of
 from pgherd.errors import PgherdError
+from pgherd.facts.objects.teams import AdditionalTeams, PostgresTeam, Teams
 from pgherd.facts.secret import Secret
-from pgherd.facts.teams import AdditionalTeams, PostgresTeam, Teams
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS
 

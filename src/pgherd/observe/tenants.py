@@ -8,12 +8,12 @@ from dataclasses import dataclass, replace
 
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import Fault, Forbidden
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.ownership import Ownership, TenantRecord
+from pgherd.facts.databases.tenant_facts import RecordedObjects, TenantSecrets
 from pgherd.facts.key import Key
-from pgherd.facts.ownership import Ownership, TenantRecord
-from pgherd.facts.tenant_facts import RecordedObjects, TenantSecrets
-from pgherd.facts.tenants import DatabaseRequest
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.tenants import DatabaseRequest
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube

@@ -32,10 +32,10 @@ from pgherd.desired.replicas import replica_count
 from pgherd.errors import DatabaseError, Forbidden, NotLeading, PgherdError, Unreachable
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
-from pgherd.facts.member_settings import lacks_pam
 from pgherd.facts.members import DOWN_STATES, MemberRole
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
+from pgherd.facts.reports.member_settings import lacks_pam
 from pgherd.facts.trials import NO_RESULTS, Obstacle, ObstacleKind, TrialResults
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, Executed, execute

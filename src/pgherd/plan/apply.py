@@ -1,9 +1,9 @@
 """Plans the child objects that only need a server-side apply.
 
-A child is applied unless two digests show that nothing would change (:mod:`pgherd.facts.fingerprint`). Neither needs an
-API request. The intent digest is an annotation from the last apply, and the ownership digest changes when another
-program writes one of our fields. An idle resync therefore writes nothing, and edits made while the operator was down
-are still detected.
+A child is applied unless two digests show that nothing would change (:mod:`pgherd.facts.objects.fingerprint`). Neither
+needs an API request. The intent digest is an annotation from the last apply, and the ownership digest changes when
+another program writes one of our fields. An idle resync therefore writes nothing, and edits made while the operator was
+down are still detected.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from pgherd.desired.names import ServiceRole
 from pgherd.desired.network.endpoints import desired_adopted, desired_master_endpoints
 from pgherd.desired.network.services import desired_service
 from pgherd.errors import Fault, ManifestError
-from pgherd.facts import fingerprint
-from pgherd.facts.config_and_storage import ConfigMap, SecretObject
-from pgherd.facts.services import Endpoints
-from pgherd.facts.view import View, fields
-from pgherd.facts.workloads import CronJob, Deployment, StatefulSet
+from pgherd.facts.objects import fingerprint
+from pgherd.facts.objects.config_and_storage import ConfigMap, SecretObject
+from pgherd.facts.objects.services import Endpoints
+from pgherd.facts.objects.view import View, fields
+from pgherd.facts.objects.workloads import CronJob, Deployment, StatefulSet
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.zalando_children import child_differences, lost_fields
 from pgherd.plan.replica_reads import awaits_labels

@@ -14,9 +14,9 @@ from pgherd.desired.databases.roles import DesiredRoles, desired_roles
 from pgherd.desired.databases.secrets import RoleSecret, role_secrets
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.replicas import replica_count
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
 from pgherd.facts.run_state import RunState, run_state
-from pgherd.facts.view import View
 from pgherd.plan.comparison.amounts import with_resized_from
 from pgherd.plan.comparison.declared import with_declared
 from pgherd.plan.comparison.immutable import with_live_claim_labels

@@ -20,13 +20,13 @@ from pgherd.desired.patroni.tuned_parameters import with_capacities
 from pgherd.desired.store_situation import store_choice
 from pgherd.desired.streams.replication import PREFIX
 from pgherd.errors import Fault
-from pgherd.facts.event_streams import FabricEventStream
 from pgherd.facts.no_data import never_started
+from pgherd.facts.objects.event_streams import FabricEventStream
+from pgherd.facts.objects.services import Service
+from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import LABEL
 from pgherd.facts.secret import Secret
-from pgherd.facts.services import Service
-from pgherd.facts.view import fields
 from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.effective.checks import effective_context

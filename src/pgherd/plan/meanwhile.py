@@ -11,9 +11,9 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from pgherd.api.operation import KIND, Phase
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.observed import Observed
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.upgrades import previous_data
+from pgherd.facts.reports.upgrades import previous_data
 from pgherd.plan.leadership.election import GrantLead
 from pgherd.plan.operations.steps import (
     Failover,

@@ -11,8 +11,8 @@ Only the teardown of a deleted cluster is exempt (:mod:`pgherd.plan.deletion.tea
 
 from __future__ import annotations
 
+from pgherd.facts.objects.workloads import PodDisruptionBudget
 from pgherd.facts.observed import Observed
-from pgherd.facts.workloads import PodDisruptionBudget
 from pgherd.plan import steps
 from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.children.server_certificate import MakeCertificate

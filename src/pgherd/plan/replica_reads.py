@@ -22,8 +22,8 @@ from pgherd.api import quantity
 from pgherd.desired.names import ServiceRole, service_name
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
+from pgherd.facts.objects.services import Service
 from pgherd.facts.reads import LAGGING, SERVING
-from pgherd.facts.services import Service
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.keys import LAG_CROSSED_AT, READS

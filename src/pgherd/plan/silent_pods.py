@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.pods import Pod
 from pgherd.facts.poolers import LABEL
 
 MEMBERS = ""

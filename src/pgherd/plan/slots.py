@@ -14,10 +14,10 @@ from typing import Any
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.streams.slots import DesiredSlot, desired_slots, is_of_member
+from pgherd.facts.databases.replication import Replication
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.replication import Replication
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.plan import DerivedCondition

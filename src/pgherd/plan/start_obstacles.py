@@ -5,8 +5,8 @@ A switchover and a rebuild may stop it, because they leave a primary and are the
 
 from __future__ import annotations
 
-from pgherd.facts.inspection import inspection
 from pgherd.facts.observed import Observed
+from pgherd.facts.reports.inspection import inspection
 from pgherd.plan.operations.steps import ForOperation, StartUpgrade
 from pgherd.plan.steps import RecreatePod, RestartMember, Step
 from pgjobs.inspection import StartObstacle

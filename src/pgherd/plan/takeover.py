@@ -23,8 +23,8 @@ from pgherd.desired.network.services import desired_service
 from pgherd.desired.poolers.deployment import desired_pooler
 from pgherd.desired.poolers.settings import pooler_user, poolers
 from pgherd.desired.streams.event_streams import desired_event_streams
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
-from pgherd.facts.view import View
 from pgherd.plan.apply import is_foreign
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import template_of

@@ -28,12 +28,12 @@ from pgherd.desired.poolers.settings import pooler_user
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.template_check import own_libraries
 from pgherd.errors import Fault, ManifestError, Misnamed
-from pgherd.facts.catalogs import Catalogs
 from pgherd.facts.certificates import ServerIdentity
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.deletion_protection import is_protected
-from pgherd.facts.member_settings import reloads_rules
+from pgherd.facts.objects.pods import Pod
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.pods import Pod
+from pgherd.facts.reports.member_settings import reloads_rules
 from pgherd.facts.secret import Secret
 from pgherd.facts.trials import TrialResults
 from pgherd.lanes import computed

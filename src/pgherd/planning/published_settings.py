@@ -25,8 +25,8 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.desired.context import Context
 from pgherd.desired.databases.teams import teams_of
+from pgherd.facts.objects.teams import PostgresTeamSpec, TeamMap
 from pgherd.facts.observed import Observed
-from pgherd.facts.teams import PostgresTeamSpec, TeamMap
 from pgherd.fields.paths import SENSITIVE
 from pgherd.planning.options import differing
 

@@ -11,7 +11,7 @@ import psycopg
 from psycopg.rows import TupleRow
 
 from pgherd.desired.databases.roles import LOGIN_OF
-from pgherd.facts.catalogs import (
+from pgherd.facts.databases.catalogs import (
     INITIALIZATION,
     ROLE_FLAGS,
     Catalogs,
@@ -22,9 +22,9 @@ from pgherd.facts.catalogs import (
     Override,
     RoleFacts,
 )
-from pgherd.facts.ownership import record_in
-from pgherd.facts.schemas import Installable
-from pgherd.facts.verifiers import Verifier
+from pgherd.facts.databases.ownership import record_in
+from pgherd.facts.databases.schemas import Installable
+from pgherd.facts.databases.verifiers import Verifier
 from pgherd.lanes import computed
 from pgherd.postgres.connection import Connection, Query, fetch, fetch_together
 from pgjobs.guests import GUESTS, decode_guests

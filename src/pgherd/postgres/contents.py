@@ -11,7 +11,7 @@ from psycopg.rows import TupleRow
 
 from pgherd.desired.databases.contents import DesiredContents
 from pgherd.desired.databases.pooler_lookup import FUNCTION
-from pgherd.facts.contents import Contents, FunctionFacts, LookupFacts, PublicationFacts
+from pgherd.facts.databases.contents import Contents, FunctionFacts, LookupFacts, PublicationFacts
 from pgherd.lanes import computed
 from pgherd.postgres.connection import Connection, Query, fetch_together
 from pgherd.postgres.grants import grants_query, read_grants

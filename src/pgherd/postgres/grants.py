@@ -11,8 +11,8 @@ from typing import Any
 
 from psycopg import sql
 
-from pgherd.facts.declared import ALL_TABLES, Grant, GrantFacts
-from pgherd.facts.schemas import Kind
+from pgherd.facts.databases.declared import ALL_TABLES, Grant, GrantFacts
+from pgherd.facts.databases.schemas import Kind
 from pgherd.postgres.connection import Query
 
 _GRANTS = """

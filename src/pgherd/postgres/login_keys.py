@@ -15,8 +15,8 @@ import time
 from functools import partial
 from typing import NamedTuple, TypeVar
 
+from pgherd.facts.databases.verifiers import login_keys
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import login_keys
 from pgherd.postgres.challenge import NO_SCRAM, Challenge
 from pgherd.postgres.passwords import hashed
 

@@ -1,4 +1,4 @@
-"""Reads who owns the roles and databases (:mod:`pgherd.facts.ownership`). No tenant can lock these catalogs."""
+"""Reads who owns the roles and databases (:mod:`pgherd.facts.databases.ownership`). No tenant can lock these catalogs."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from collections.abc import Iterable
 
 from psycopg.rows import TupleRow
 
-from pgherd.facts.ownership import OtherOwner, OwnedDatabase, OwnedRole, Ownership, RoleGrant, record_in
-from pgherd.facts.verifiers import Verifier
+from pgherd.facts.databases.ownership import OtherOwner, OwnedDatabase, OwnedRole, Ownership, RoleGrant, record_in
+from pgherd.facts.databases.verifiers import Verifier
 from pgherd.lanes import computed
 from pgherd.postgres.connection import Connection, Query, fetch_together
 

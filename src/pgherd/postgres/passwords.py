@@ -13,8 +13,8 @@ from functools import partial
 from typing import TypeVar
 
 from pgherd.errors import DatabaseError
+from pgherd.facts.databases.verifiers import MD5, MOST_ITERATIONS, method_of, new_verifier
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import MD5, MOST_ITERATIONS, method_of, new_verifier
 from pgherd.lanes import CHEAP_HASHES, COSTLY_HASHES
 
 T = TypeVar("T")

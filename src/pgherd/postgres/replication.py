@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import psycopg
 
-from pgherd.facts.catalogs import setting_values
-from pgherd.facts.replication import DisabledSubscription, Replication, Slot
+from pgherd.facts.databases.catalogs import setting_values
+from pgherd.facts.databases.replication import DisabledSubscription, Replication, Slot
 from pgherd.postgres.connection import Connection, fetch, fetch_together
 from pgjobs.remote_access import DISABLED, DisabledAccess, read_record
 from pgjobs.slots import SHORT_LIVED

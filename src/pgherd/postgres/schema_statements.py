@@ -11,7 +11,7 @@ from itertools import groupby
 
 from psycopg import sql
 
-from pgherd.facts.schemas import Creator, DefaultPrivilege, Kind
+from pgherd.facts.databases.schemas import Creator, DefaultPrivilege, Kind
 
 _PRIVILEGES = {word: sql.SQL(word) for word in ("SELECT", "INSERT", "UPDATE", "DELETE", "USAGE", "CREATE", "EXECUTE")}
 _KINDS = {

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from pgherd.desired.databases.schemas import DesiredSchemas
-from pgherd.facts.schemas import Creator, DefaultPrivilege, ExtensionFacts, Kind, SchemaFacts, Schemas
+from pgherd.facts.databases.schemas import Creator, DefaultPrivilege, ExtensionFacts, Kind, SchemaFacts, Schemas
 from pgherd.postgres.connection import Query
 
 _SCHEMAS = """

@@ -15,7 +15,15 @@ from pgherd.desired.databases.roles import COPIED_LIMITS
 from pgherd.desired.databases.search_paths import OWN_PATH
 from pgherd.desired.databases.teams import LEFT
 from pgherd.desired.streams.replication import PUBLISHED
-from pgherd.facts.catalogs import DONE, INITIALIZATION, PENDING, ROLE_FLAGS, SEARCH_PATH, DatabaseLocale, setting_values
+from pgherd.facts.databases.catalogs import (
+    DONE,
+    INITIALIZATION,
+    PENDING,
+    ROLE_FLAGS,
+    SEARCH_PATH,
+    DatabaseLocale,
+    setting_values,
+)
 from pgherd.facts.secret import Secret
 from pgherd.plan.databases.sql_steps import CopyLimits, GiveLogin
 from pgjobs.guests import GUESTS, encode_guests

@@ -14,7 +14,7 @@ from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamil
 from pgherd.controllers.surveys import SEQUENCES, SLOTS
 from pgherd.facts.key import Key
 from pgherd.facts.poolers import RunningPooler
-from pgherd.facts.volume_kinds import DATA, WAL
+from pgherd.facts.volumes.volume_kinds import DATA, WAL
 from pgherd.server.cluster_readings import Reading, seconds
 
 CLUSTER = ("namespace", "postgresql")

@@ -20,20 +20,20 @@ from pgherd.controllers.counters import Found, LastPass
 from pgherd.controllers.postgresql import Controller
 from pgherd.controllers.surveys import Figure
 from pgherd.desired.names import proof_job_name
-from pgherd.facts.archive import Archive, archive_of
-from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.key import Key
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.memory_kills import recent_memory_kills
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod
 from pgherd.facts.poolers import RunningPooler, running_poolers
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.replication_reports import data_age, shown_lag
-from pgherd.facts.slowness import slowness
-from pgherd.facts.view import fields
-from pgherd.facts.volume_kinds import VolumeKind
+from pgherd.facts.reports.archive import Archive, archive_of
+from pgherd.facts.reports.data_volume import data_volume
+from pgherd.facts.reports.replication_reports import data_age, shown_lag
+from pgherd.facts.reports.slowness import slowness
+from pgherd.facts.volumes.volume_kinds import VolumeKind
 from pgherd.history.ledger import Origin
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import CRON_JOBS, DEPLOYMENTS, PODS, POSTGRESQLS, STATEFUL_SETS

@@ -14,7 +14,7 @@ from pgherd.client.manifests.validation import validate_object
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.objects import Object
 from pgherd.errors import ManifestError
-from pgherd.facts.differences import Difference, compare
+from pgherd.facts.objects.differences import Difference, compare
 from pgherd.facts.redaction import LAST_APPLIED
 
 OWN = ("name", "namespace", "labels", "annotations")

@@ -14,7 +14,7 @@ from pgherd.client.session import Session
 from pgherd.client.settings import of_cluster
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
-from pgherd.facts.view import fields
+from pgherd.facts.objects.view import fields
 from pgherd.kube.caches import Caches, Scope
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.resources import PODS, POSTGRESQLS

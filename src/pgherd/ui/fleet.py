@@ -21,9 +21,9 @@ from pgherd.conditions.details import details_of
 from pgherd.conditions.names import STOPPED
 from pgherd.conditions.problems import meaning_of, problems
 from pgherd.conditions.table import Severity
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import fields
 from pgherd.facts.temporary_clone import expiry_of
-from pgherd.facts.view import fields
 from pgherd.fields.stops import Stop, stop_of
 
 

@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 from pgherd.client.transfers.decisions import refusal
 from pgherd.client.transfers.state import NEEDS_USER, State
 from pgherd.client.views.transfer_progress import Details, accepted_in
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
 from pgjobs import Phase
 from pgjobs.transfer_progress import PAGE_SIZE, DatabaseProgress, Selection, TableState
 

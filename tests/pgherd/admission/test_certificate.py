@@ -11,8 +11,8 @@ import pytest
 from pgherd.admission.certificate import Certificate, make, stored, use
 from pgherd.admission.webhook import hosts_of
 from pgherd.errors import LocalError
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.metadata import Metadata
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.metadata import Metadata
 from pgherd.facts.secret import Secret
 
 HOSTS = ["pgherd.herd.svc", "127.0.0.1"]

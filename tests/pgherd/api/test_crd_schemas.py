@@ -9,7 +9,7 @@ import pytest
 
 from pgherd.api import KUBERNETES_VERSIONS
 from pgherd.api.crd import crds, postgres_operation_crd
-from pgherd.facts.operations import OperationStatus, OperationStep
+from pgherd.facts.objects.operations import OperationStatus, OperationStep
 from tests.pgherd.api.scripts import script
 from tests.pgherd.desired.schemas import schema_errors
 

@@ -19,7 +19,7 @@ from pgherd.client.manifests.recommended import missing, with_recommended
 from pgherd.client.manifests.validation import Validation, validate_object
 from pgherd.client.views.care import on_settings
 from pgherd.errors import ManifestError, PgherdError
-from pgherd.facts.merge_patch import merged
+from pgherd.facts.objects.merge_patch import merged
 from pgherd.ui.form_fields import submitted
 from pgherd.ui.pages.editor import example
 from tests.pgherd.cli.servers import ROOT, Server

@@ -13,7 +13,7 @@ from pgherd.client.views.members import NO_MEMBERS, read_members, readable
 from pgherd.client.views.overview import fullest
 from pgherd.errors import PgherdError
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.volume_kinds import DATA
+from pgherd.facts.volumes.volume_kinds import DATA
 from pgherd.kube.resources import PODS, SERVICES, STATEFUL_SETS
 from tests.pgherd.cli.servers import Server
 

@@ -17,9 +17,9 @@ from pgherd.client.transfers.state import State
 from pgherd.client.transfers.validation import parsed
 from pgherd.desired import redirect
 from pgherd.errors import PgherdError
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.metadata import Metadata
-from pgherd.facts.operations import OperationSpec, OperationStatus, OperationStep, PostgresOperation
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.operations import OperationSpec, OperationStatus, OperationStep, PostgresOperation
 from pgherd.facts.secret import Secret
 from pgherd.plan.operations.transfer import current_request, request_of
 from pgjobs import Phase, Report

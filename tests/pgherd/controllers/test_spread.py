@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from pgherd.controllers.spread import crowded_standby, usable
-from pgherd.facts.metadata import Metadata
-from pgherd.facts.pods import Pod, PodSpec
-from pgherd.facts.shared_objects import Node, NodeSpec, NodeStatus, Taint
-from pgherd.facts.view import Condition
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.pods import Pod, PodSpec
+from pgherd.facts.objects.shared_objects import Node, NodeSpec, NodeStatus, Taint
+from pgherd.facts.objects.view import Condition
 
 
 def moved(nodes: str, **placed: str) -> str:

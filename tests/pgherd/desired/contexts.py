@@ -10,7 +10,7 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.desired.context import Context, Credential
 from pgherd.desired.databases.secrets import role_secrets
-from pgherd.facts.inheritance import EarlierDefault, Inheritance
+from pgherd.facts.records.inheritance import EarlierDefault, Inheritance
 from pgherd.facts.secret import Secret
 from tests.pgherd.desired.golden.files import PASSWORD
 

@@ -15,7 +15,7 @@ from pgherd.desired.manifest import revealed
 from pgherd.desired.network.endpoints import desired_adopted
 from pgherd.desired.network.network_policy import desired_patroni_policy
 from pgherd.desired.pods.service_account import desired_shared
-from pgherd.facts import fingerprint
+from pgherd.facts.objects import fingerprint
 from tests.pgherd.desired.contexts import context
 from tests.pgherd.desired.differences import contexts
 from tests.pgherd.desired.examples import EXAMPLES
@@ -116,7 +116,7 @@ def test_the_server_refuses_an_invalid_manifest(kubernetes_server: KubeServer) -
 
 @pytest.mark.long  # tests/pgherd/kube/test_ownership.py covers every kind
 def test_the_server_agrees_about_our_field_ownership(kubernetes_server: KubeServer) -> None:
-    """Otherwise a resync would apply such an object again and again (see :mod:`pgherd.facts.fingerprint`)."""
+    """Otherwise a resync would apply such an object again and again (see :mod:`pgherd.facts.objects.fingerprint`)."""
     create_namespace(kubernetes_server, "desired-owned")
     seen: set[str] = set()
     wrong = []

@@ -9,8 +9,8 @@ import pytest
 
 from pgherd.desired import redirect
 from pgherd.desired.redirect import PREVIOUS, Route
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.metadata import Metadata
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.metadata import Metadata
 from pgherd.facts.secret import Secret
 
 URL = Secret("postgresql://admin:x@old.example.org/shop")

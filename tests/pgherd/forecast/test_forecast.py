@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.unknown import LoginRefused
 from pgherd.forecast.durations import Durations
 from pgherd.forecast.effects import UNOBSERVED, take_effect

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from pgherd.columns import UNPROCESSED
 from pgherd.facts.key import Key
-from pgherd.facts.metadata import Metadata
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.history.causes import NOT_SHOWN, News, causes_of, handled, last_writer, settings_of
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin
 from pgherd.history.recording import Times, begin

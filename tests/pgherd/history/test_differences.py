@@ -1,6 +1,6 @@
 from __future__ import annotations
 
-from pgherd.facts.differences import differences
+from pgherd.facts.objects.differences import differences
 
 
 def test_fields_are_named_as_in_yaml_and_lists_of_named_things_by_name() -> None:

@@ -8,11 +8,11 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from pgherd.facts.differences import Difference
 from pgherd.facts.key import Key
-from pgherd.facts.metadata import Metadata
-from pgherd.facts.operations import OperationStatus
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.differences import Difference
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.operations import OperationStatus
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.history.causes import News, causes_of, handled
 from pgherd.history.earlier_entries import with_intent
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin, RecordedStep

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.plan.planner import plan_cluster
 from pgherd.planning.passes import PlannedPass
 from tests.pgherd.plan.worlds import One, make_cluster

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from pgherd.errors import Conflict
-from pgherd.facts import decoding, fingerprint
+from pgherd.facts.objects import decoding, fingerprint
 from pgherd.kube.adoption import adopt, taken_over
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube

@@ -10,8 +10,8 @@ import pytest
 
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, Invalid, NotFound, NotLeading, PgherdError, Unreachable
+from pgherd.facts.objects.view import fields
 from pgherd.facts.secret import Secret
-from pgherd.facts.view import fields
 from pgherd.kube.client import Kube, Preconditions, Selection, connect
 from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.kube.resources import CONFIG_MAPS, NODES, POSTGRESQLS, SECRETS, STATEFUL_SETS, resource_of

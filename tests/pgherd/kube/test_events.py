@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from pgherd.facts.shared_objects import Event, ObjectReference
+from pgherd.facts.objects.shared_objects import Event, ObjectReference
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import BURST, NORMAL, WARNING, Recorder
 from pgherd.kube.lease_guard import LeaseGuard

@@ -12,8 +12,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pgherd.facts import fingerprint
-from pgherd.facts.metadata import Metadata
+from pgherd.facts.objects import fingerprint
+from pgherd.facts.objects.metadata import Metadata
 from pgherd.facts.secret import Secret
 from pgjobs.keys import APPLIED
 from tests.pgherd.kube.manifests import config_map, service, stateful_set
@@ -189,6 +189,6 @@ def test_the_shipped_list_types_are_up_to_date(tmp_path: Path) -> None:
     spec.loader.exec_module(script)
     written: dict[str, Any] = {}
     exec(script.module(), written)  # noqa: S102
-    from pgherd.facts import list_types
+    from pgherd.facts.objects import list_types
 
     assert (written["DEFINITIONS"], written["KINDS"]) == (list_types.DEFINITIONS, list_types.KINDS)

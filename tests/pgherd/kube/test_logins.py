@@ -21,10 +21,10 @@ from pgherd.act import objects
 from pgherd.certificates import make_request
 from pgherd.client.operations import logins
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.verifiers import Verifier
 from pgherd.facts.key import Key
-from pgherd.facts.logins import SIGNER, SUBJECT, PendingLogin, login_role
-from pgherd.facts.verifiers import Verifier
+from pgherd.facts.objects.logins import SIGNER, SUBJECT, PendingLogin, login_role
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, connect
 from pgherd.kube.resources import LOGIN_REQUESTS, POSTGRESQLS

@@ -16,9 +16,9 @@ from pgherd.certificates import AUTHORITY, make_pair
 from pgherd.desired.pods.environment import secret_variable
 from pgherd.desired.pods.references import Reference
 from pgherd.facts.certificates import ServerIdentity
-from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.key import Key
-from pgherd.facts.metadata import Metadata
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.metadata import Metadata
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches

@@ -8,7 +8,7 @@ import pytest
 
 from pgherd.act import objects
 from pgherd.errors import Conflict
-from pgherd.facts.workloads import LabelSelector
+from pgherd.facts.objects.workloads import LabelSelector
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import resource_of
 from pgherd.observe.surroundings import Surroundings

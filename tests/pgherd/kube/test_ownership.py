@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts import decoding, fingerprint
-from pgherd.facts.metadata import Metadata
+from pgherd.facts.objects import decoding, fingerprint
+from pgherd.facts.objects.metadata import Metadata
 from pgherd.kube.caches import Caches, Scope
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube

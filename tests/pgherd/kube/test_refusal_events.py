@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from pgherd.facts.objects.pods import Pod, PodSpec, PodStatus
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod, PodSpec, PodStatus
 from pgherd.facts.refusals import Refusals
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import EVENTS, NAMESPACES

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pgherd.act.template_check import check_template
-from pgherd.facts.template_check import recorded
+from pgherd.facts.records.template_check import recorded
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.check_steps import CheckTemplate

@@ -16,7 +16,7 @@ from pgherd.api.crd import crds
 from pgherd.api.release import with_release
 from pgherd.controllers import registration
 from pgherd.controllers.registration import register
-from pgherd.facts import fingerprint
+from pgherd.facts.objects import fingerprint
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS

@@ -14,7 +14,7 @@ from pgherd.act.executor import act
 from pgherd.act.outcome import Failure, Outcome
 from pgherd.controllers.report import Reporter
 from pgherd.errors import PgherdError
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import Recorder
 from pgherd.kube.resources import EVENTS, NAMESPACES, POSTGRESQLS

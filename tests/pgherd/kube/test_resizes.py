@@ -10,8 +10,8 @@ import pytest
 
 from pgherd.act.objects import resize
 from pgherd.errors import Conflict
-from pgherd.facts.pods import Pod
-from pgherd.facts.resizes import ResizeRequest, resize_request
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.records.resizes import ResizeRequest, resize_request
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import PODS
 from pgherd.plan.members.resize import ResizePod

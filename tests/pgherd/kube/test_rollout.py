@@ -8,8 +8,8 @@ import pytest
 
 from pgherd.controllers.rollout import Rollout
 from pgherd.errors import Overloaded
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.observed import Observed
-from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.kube.caches import Scope
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Queue

@@ -13,7 +13,7 @@ import yaml
 from pgherd.client.manifests.apply import as_written, send
 from pgherd.client.manifests.field_owners import CONSOLE
 from pgherd.errors import PgherdError
-from pgherd.facts.differences import differences
+from pgherd.facts.objects.differences import differences
 from pgherd.facts.redaction import LAST_APPLIED
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube

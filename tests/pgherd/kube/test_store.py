@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pgherd.facts import decoding
-from pgherd.facts.config_and_storage import ConfigMap
 from pgherd.facts.key import Key
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.config_and_storage import ConfigMap
+from pgherd.facts.objects.pods import Pod
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, PODS, POSTGRESQLS, SERVICES, Resource
 from pgherd.kube.store import Store
 

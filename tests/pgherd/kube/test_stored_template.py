@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pgherd.desired.pods.statefulset import desired_statefulset
-from pgherd.facts.view import fields
+from pgherd.facts.objects.view import fields
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import STATEFUL_SETS
 from pgherd.plan.comparison.template_changes import template_changes

@@ -21,9 +21,9 @@ from pgherd.act.objects import adopt
 from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.desired.pods.statefulset import desired_statefulset
-from pgherd.facts import decoding
-from pgherd.facts.differences import compare
 from pgherd.facts.key import Key
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.differences import compare
 from pgherd.kube import views
 from pgherd.kube.adoption import adopt as take_fields
 from pgherd.kube.caches import Caches

@@ -13,8 +13,8 @@ import pytest
 from aiohttp import web
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.facts.metadata import Metadata
-from pgherd.facts.teams import AdditionalTeams, PostgresTeam, PostgresTeamSpec
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.teams import AdditionalTeams, PostgresTeam, PostgresTeamSpec
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS
 from pgherd.observe import teams

@@ -9,14 +9,14 @@ import msgspec
 import pytest
 
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, Gone, Invalid, KubernetesError, NotFound, Overloaded
-from pgherd.facts import decoding
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.metadata import Metadata
-from pgherd.facts.pods import ContainerState, Pod
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.pods import ContainerState, Pod
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import StatefulSet
 from pgherd.facts.secret import Secret
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import StatefulSet
 from pgherd.kube import api_errors, views
 from pgherd.kube.resources import PODS, RESOURCES
 

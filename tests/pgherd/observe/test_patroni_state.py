@@ -7,12 +7,12 @@ from datetime import UTC, datetime
 
 import pytest
 
-from pgherd.facts.metadata import Metadata
 from pgherd.facts.no_data import has_data
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.view import View
 from pgherd.facts.patroni_state import LeaderPosition, PatroniState, SwitchoverRequest
 from pgherd.facts.store import IN_CONFIG_MAPS, IN_ENDPOINTS, Store
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgherd.observe.patroni_state import read_patroni_state
 from pgjobs.keys import COPY_OF, WAL_END
 from tests.pgherd.plan.worlds import LEADER, observed

@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from pgherd.facts.merge_patch import merged
+from pgherd.facts.objects.merge_patch import merged
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations import steps as of_operations
 from pgherd.plan.planner import plan_cluster

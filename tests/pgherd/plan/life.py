@@ -19,8 +19,8 @@ from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import MemberRole
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.pods import pods_start, statefulset_scales

@@ -8,8 +8,8 @@ from typing import Any
 
 import msgspec
 
-from pgherd.facts.pods import Pod
-from pgherd.facts.view import fields
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.view import fields
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.pods import controllers_observe
 from pgherd.forecast.world import World

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 from pgherd.api.manifest.postgresql import parse_postgresql
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.forecast.databases import bootstrapped
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World

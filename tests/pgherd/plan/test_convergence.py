@@ -10,7 +10,7 @@ from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
 from pgherd.facts.instances import WRITTEN_BY_OTHERS
-from pgherd.facts.view import fields
+from pgherd.facts.objects.view import fields
 from pgherd.forecast.simulation import TRANSITIONS
 from pgherd.plan.comparison.template import template_of
 from pgherd.plan.deletion.tear_down import FINALIZER

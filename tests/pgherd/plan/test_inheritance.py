@@ -12,13 +12,13 @@ import pytest
 from pgherd.api.configuration.crd_form import overridden, parse_operator_configuration
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.desired.advice.advice import advice
-from pgherd.facts.fingerprint import field_set
-from pgherd.facts.inheritance import EarlierDefault, Inheritance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.named_objects import NamedObjects
+from pgherd.facts.objects.fingerprint import field_set
+from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import NOT_ASKED, Observed
+from pgherd.facts.records.inheritance import EarlierDefault, Inheritance
 from pgherd.facts.store import IN_CONFIG_MAPS, IN_ENDPOINTS
-from pgherd.facts.view import fields
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
 from pgherd.observe.instances import instances

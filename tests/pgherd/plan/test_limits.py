@@ -16,8 +16,8 @@ from pgherd.desired.advice.advice import advice
 from pgherd.desired.databases.removal import named_roles
 from pgherd.desired.patroni.server_parameters import parameter_fault
 from pgherd.errors import ManifestError
-from pgherd.facts import decoding
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.observe.manifest import read_manifest
 from tests.pgherd.desired.contexts import manifest
 from tests.pgherd.plan.worlds import LEADER, make_cluster, plan

@@ -10,9 +10,9 @@ import msgspec
 import pytest
 
 from pgherd.conditions.details import details_of
-from pgherd.facts import decoding
 from pgherd.facts.key import Key
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.rollout_slots import rollout_slots
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.rollout_slots import needs_rollout_slot

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from pgherd.facts.metadata import Metadata
-from pgherd.facts.pods import Pod, PodSpec, PodStatus
-from pgherd.facts.view import Condition
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.pods import Pod, PodSpec, PodStatus
+from pgherd.facts.objects.view import Condition
 from pgherd.plan.silent_pods import suspicions
 
 

@@ -11,8 +11,8 @@ import pytest
 from pgherd.controllers.events import event_of
 from pgherd.desired.declared import declared_objects
 from pgherd.desired.patroni.needed_parameters import InUse, still_needed
+from pgherd.facts.databases.replication import COPY_SWITCHES, Replication, Slot
 from pgherd.facts.observed import Observed
-from pgherd.facts.replication import COPY_SWITCHES, Replication, Slot
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.forecast import forecast
 from pgherd.history.recording import recorded

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.declared import Declared
+from pgherd.facts.databases.declared import Declared
 from pgherd.plan.comparison.declared import declared
 from pgherd.plan.comparison.managed_keys import recorded
 from pgherd.plan.comparison.template import template_of

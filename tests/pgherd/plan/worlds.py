@@ -25,14 +25,14 @@ from pgherd.desired.databases.secrets import role_secrets
 from pgherd.desired.patroni.dynamic_configuration import configuration_patch, managed_keys
 from pgherd.desired.pods.wal_volume import wal_environment
 from pgherd.desired.template_check import desired_check
-from pgherd.facts import decoding, fingerprint
 from pgherd.facts.key import Key
 from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, MemberStatus, PatroniCluster, PendingChange
+from pgherd.facts.objects import decoding, fingerprint
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgherd.forecast.objects import finished_pod
 from pgherd.kube.resources import resource_of
 from pgherd.observe.instances import instances

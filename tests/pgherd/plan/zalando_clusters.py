@@ -13,9 +13,9 @@ from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql
 from pgherd.desired.children import desired_children
 from pgherd.facts.key import Key
 from pgherd.facts.named_objects import NamedObjects
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.view import View
 from pgherd.observe.instances import instances
 from pgherd.observe.patroni_state import read_patroni_state
 from pgherd.plan.cluster import Cluster

@@ -15,7 +15,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.contents import desired_contents
 from pgherd.desired.databases.removal import left
 from pgherd.desired.databases.roles import desired_roles
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.plan.comparison.declared import declared, with_declared

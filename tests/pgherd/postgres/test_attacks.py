@@ -20,7 +20,7 @@ import pytest
 from pgherd.act.sql import run_sql_steps
 from pgherd.desired.databases.grants import desired_grants
 from pgherd.errors import PgherdError
-from pgherd.facts.declared import Declared
+from pgherd.facts.databases.declared import Declared
 from pgherd.observe.databases import Databases
 from pgherd.plan.databases.sql_steps import SetRoleSetting, SqlStep
 from pgherd.plan.disturbance import Pass

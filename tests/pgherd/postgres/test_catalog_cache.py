@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from pgherd.act.sql import run_sql_steps
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.contents import Contents, LookupFacts
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.contents import Contents, LookupFacts
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import Unknown

@@ -14,8 +14,8 @@ from pgherd.desired.databases.contents import DesiredContents
 from pgherd.desired.databases.pooler_lookup import DesiredLookup
 from pgherd.desired.streams.replication import DesiredPublications
 from pgherd.errors import DatabaseError
-from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.contents import Contents
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.contents import Contents
 from pgherd.plan.databases.pooler_lookup import lookup_changes
 from pgherd.plan.databases.publications import publication_changes
 from pgherd.plan.databases.sql_steps import ContentStep, InstallLookup

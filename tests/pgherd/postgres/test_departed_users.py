@@ -9,10 +9,10 @@ import pytest
 
 from pgherd.act.sql import run_sql_step, run_sql_steps
 from pgherd.desired.databases.teams import LEFT, TEAM
-from pgherd.facts.catalogs import RoleFacts
-from pgherd.facts.logins import PendingLogin
+from pgherd.facts.databases.catalogs import RoleFacts
+from pgherd.facts.objects.logins import PendingLogin
+from pgherd.facts.objects.teams import AdditionalTeams, Teams
 from pgherd.facts.secret import Secret
-from pgherd.facts.teams import AdditionalTeams, Teams
 from pgherd.plan.databases.departed_users import plan_departed_users
 from pgherd.plan.databases.personal_logins import plan_personal_logins
 from pgherd.plan.databases.sql_steps import GiveLogin, RestoreLogin, RetireLogin, SetRoleSetting

@@ -16,8 +16,8 @@ from pgherd.act.executor import act
 from pgherd.act.outcome import Failure, LeftOut
 from pgherd.act.sql import TimeSlice, run_sql_step
 from pgherd.errors import DatabaseError
+from pgherd.facts.databases.verifiers import SCRAM
 from pgherd.facts.key import Key
-from pgherd.facts.verifiers import SCRAM
 from pgherd.kube.client import connect as connect_kube
 from pgherd.plan.databases.sql_steps import CreateDatabase, CreateRole, InstallLookup, SqlStep
 from pgherd.plan.plan import Plan, Section

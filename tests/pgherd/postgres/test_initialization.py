@@ -12,7 +12,7 @@ from pgherd.act import initialization
 from pgherd.act.sql import run_sql_step
 from pgherd.api.manifest.database_options import InitSql
 from pgherd.errors import DatabaseError, PgherdError
-from pgherd.facts.catalogs import DONE, PENDING, DatabaseLocale
+from pgherd.facts.databases.catalogs import DONE, PENDING, DatabaseLocale
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import CreateDatabase
 from pgherd.postgres.catalogs import read_catalogs

@@ -13,10 +13,10 @@ import pytest
 
 from pgherd.desired.databases.roles import DesiredRole, DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.verifiers import Verifier
 from pgherd.facts.key import Key
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import Verifier
 from pgherd.lanes import COSTLY_HASHES
 from pgherd.observe.passwords import PasswordChecks
 

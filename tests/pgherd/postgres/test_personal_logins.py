@@ -8,7 +8,7 @@ import psycopg
 import pytest
 
 from pgherd.act.sql import run_sql_step
-from pgherd.facts.verifiers import SCRAM
+from pgherd.facts.databases.verifiers import SCRAM
 from pgherd.plan.databases.sql_steps import GiveLogin
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, connect

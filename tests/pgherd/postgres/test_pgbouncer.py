@@ -24,7 +24,7 @@ from pgherd.desired.databases.pooler_lookup import DesiredLookup, desired_lookup
 from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.names import ServiceRole
 from pgherd.desired.poolers.deployment import desired_pooler_auth_secret, desired_pooler_deployment
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.secret import Secret
 from pgherd.plan.databases.databases import database_changes
 from pgherd.plan.databases.initialization import InitializeDatabase

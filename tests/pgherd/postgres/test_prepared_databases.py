@@ -21,7 +21,7 @@ from pgherd.desired.databases.databases import desired_databases
 from pgherd.desired.databases.prepared import default_users
 from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.databases.schemas import desired_schemas
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.observe.passwords import PasswordChecks

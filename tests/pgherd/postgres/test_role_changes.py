@@ -15,10 +15,10 @@ from pgherd.desired.databases.databases import DesiredDatabase, DesiredDatabases
 from pgherd.desired.databases.roles import DesiredRole, DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.errors import DatabaseError
-from pgherd.facts.catalogs import ROLE_FLAGS, Catalogs, RoleFacts
+from pgherd.facts.databases.catalogs import ROLE_FLAGS, Catalogs, RoleFacts
+from pgherd.facts.databases.verifiers import MD5, SCRAM
 from pgherd.facts.key import Key
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import MD5, SCRAM
 from pgherd.observe.passwords import PasswordChecks
 from pgherd.plan.databases.databases import database_changes
 from pgherd.plan.databases.roles import role_changes

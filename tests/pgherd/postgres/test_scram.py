@@ -12,8 +12,8 @@ import pytest
 
 from pgherd.act.sql import run_sql_step
 from pgherd.errors import DatabaseError
+from pgherd.facts.databases.verifiers import SCRAM, new_verifier
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import SCRAM, new_verifier
 from pgherd.plan.databases.sql_steps import CreateRole
 from pgherd.postgres.connection import Address, Connection, connect, fetch
 from tests.support.servers.postgresql_server import Server, running_server

@@ -8,7 +8,7 @@ import pytest
 
 from pgherd.act.sql import run_sql_steps
 from pgherd.desired.databases.roles import desired_roles
-from pgherd.facts.declared import Declared
+from pgherd.facts.databases.declared import Declared
 from pgherd.plan.comparison.role_options import options_to_record
 from pgherd.plan.databases.roles import option_removal, role_changes
 from pgherd.plan.plan import Blocked

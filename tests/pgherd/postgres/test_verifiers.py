@@ -7,8 +7,8 @@ import pytest
 from psycopg import sql
 
 from pgherd.act.sql import run_sql_step
+from pgherd.facts.databases.verifiers import MD5, SCRAM, Verifier, method_of
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import MD5, SCRAM, Verifier, method_of
 from pgherd.plan.databases.sql_steps import CreateRole
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection, fetch

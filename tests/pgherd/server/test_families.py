@@ -16,11 +16,11 @@ from prometheus_client.registry import Collector
 from pgherd.act.outcome import Failure, Outcome
 from pgherd.controllers.counters import BOUNDS, Found, PassCounters, PassResult
 from pgherd.errors import Conflict
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.key import Key
-from pgherd.facts.metadata import Metadata
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.pods import Pod
 from pgherd.facts.observed import NOT_ASKED
-from pgherd.facts.pods import Pod
 from pgherd.kube.queue import Priority, Queue
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.steps import Delete, Step, Wait

@@ -7,8 +7,8 @@ import json
 import msgspec
 import pytest
 
-from pgherd.facts.metadata import Metadata
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.ui.fleet import Row, by_team, matters, row, search
 from pgjobs.keys import CLONE_UNTIL
 

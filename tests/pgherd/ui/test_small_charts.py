@@ -9,7 +9,7 @@ from pgdiagnosis.frames import Connections, State
 from pgdiagnosis.report import Report, trends
 from pgdiagnosis.series import Point, Space
 from pgherd.client.views.figures import Trends
-from pgherd.facts.data_volume import DataVolume
+from pgherd.facts.reports.data_volume import DataVolume
 from pgherd.ui.clock import Clock
 from pgherd.ui.disk_chart import DAY, HOUR, disk
 from pgherd.ui.overview_charts import drawn

@@ -25,7 +25,7 @@ import yaml
 
 from pgherd.api.crd import crds
 from pgherd.api.release import with_release
-from pgherd.facts.fingerprint import stamped
+from pgherd.facts.objects.fingerprint import stamped
 from pgherd.kube.lock import LEADER
 from pgjobs.keys import OPERATOR_ADDRESS
 from tests.support.host.releases import installed

@@ -10,9 +10,9 @@ import pytest
 
 from pgherd.act.members import patch_configuration, restart
 from pgherd.errors import Unreachable
-from pgherd.facts import decoding
 from pgherd.facts.members import PatroniCluster
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.pods import Pod
 from pgherd.facts.unknown import Unknown
 from pgherd.observe.members import ask_members
 from pgherd.patroni.client import Members

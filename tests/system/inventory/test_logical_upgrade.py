@@ -12,7 +12,7 @@ from subprocess import CompletedProcess
 
 import pytest
 
-from pgherd.facts.upgrades import read_previous_data
+from pgherd.facts.reports.upgrades import read_previous_data
 from tests.support.host.releases import VERSION_0_4
 from tests.support.platform.clusters import Cluster, plain
 from tests.support.platform.platforms import Platform, eventually, platform

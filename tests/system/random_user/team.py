@@ -17,7 +17,7 @@ from typing import Any
 
 import psycopg
 
-from pgherd.facts.upgrades import PreviousData, read_previous_data
+from pgherd.facts.reports.upgrades import PreviousData, read_previous_data
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import broken_invariants, eventually

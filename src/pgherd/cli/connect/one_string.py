@@ -23,7 +23,7 @@ from pgherd.desired.databases.connection_keys import POOLER
 from pgherd.desired.databases.uri_variants import CERTIFICATES
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.certificates import AUTHORITIES
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 
 CREATED_WITHIN = 300.0
 

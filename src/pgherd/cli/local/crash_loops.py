@@ -19,7 +19,7 @@ from pgherd.cli.local.home import Home
 from pgherd.cli.local.processes import CONSOLE
 from pgherd.client.views.members import Members
 from pgherd.errors import LocalError, PgherdError
-from pgherd.facts.pods import ContainerStatus, Pod, Terminated
+from pgherd.facts.objects.pods import ContainerStatus, Pod, Terminated
 from pgherd.kube.client import Kube, LogOptions
 from pgherd.kube.resources import PODS
 

@@ -34,7 +34,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import JobError, Overloaded, PgherdError, UnknownJob, Unreachable
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.kube.conversation import Conversation, conversation
 from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS
 from pgherd.plan.operations.migrate import GUARD

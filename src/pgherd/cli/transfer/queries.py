@@ -22,7 +22,7 @@ from pgherd.client.transfers.validation import request_for
 from pgherd.client.views.members import read_members
 from pgherd.desired import redirect
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgherd.kube.resources import PODS
 from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER, earlier_reports

@@ -15,7 +15,7 @@ from pgherd.client.transfers import applications
 from pgherd.client.transfers.section import Section
 from pgherd.client.transfers.state import State
 from pgherd.errors import AlreadyExists, JobError, PgherdError
-from pgherd.facts.jobs import URL
+from pgherd.facts.reports.jobs import URL
 from pgherd.facts.secret import Secret
 from pgherd.kube.resources import PODS, SECRETS
 from pgherd.plan.operations.transfer import END

@@ -9,7 +9,7 @@ from typing import Any
 from pgherd.client.manifests.field_owners import ANNOTATION, Owners, Path, dotted, without
 from pgherd.client.manifests.nulls import without_nulls
 from pgherd.errors import Conflict, Invalid, KubernetesError, NotFound, PgherdError
-from pgherd.facts.differences import SERVERS_OWN, compare
+from pgherd.facts.objects.differences import SERVERS_OWN, compare
 from pgherd.facts.redaction import LAST_APPLIED
 from pgherd.kube import views
 from pgherd.kube.call import Call

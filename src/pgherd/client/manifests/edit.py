@@ -17,7 +17,7 @@ from pgherd.client.objects import Object
 from pgherd.client.session import Session
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
-from pgherd.facts.merge_patch import merged
+from pgherd.facts.objects.merge_patch import merged
 from pgherd.kube.resources import POSTGRESQLS
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pgherd.client.manifests.recommended import with_recommended
-from pgherd.facts.merge_patch import merged
+from pgherd.facts.objects.merge_patch import merged
 
 PREPARED = {"defaultUsers": True, "defaultSchema": "public"}
 """The recommended entry of ``spec.preparedDatabases``."""

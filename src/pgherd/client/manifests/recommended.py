@@ -12,7 +12,7 @@ from typing import Any
 
 from pgherd.api.manifest.server import SYNCHRONOUS_TIMEOUT_SECONDS
 from pgherd.client.objects import at_path
-from pgherd.facts.merge_patch import merged
+from pgherd.facts.objects.merge_patch import merged
 
 Spec = Mapping[str, Any]
 

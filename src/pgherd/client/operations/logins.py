@@ -9,10 +9,10 @@ from dataclasses import dataclass
 
 from pgherd.certificates import make_request
 from pgherd.errors import Forbidden, PgherdError
+from pgherd.facts.databases.verifiers import SCRAM
 from pgherd.facts.key import Key
-from pgherd.facts.logins import SIGNER, SUBJECT, LoginRequest, login_role
+from pgherd.facts.objects.logins import SIGNER, SUBJECT, LoginRequest, login_role
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import SCRAM
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import LOGIN_REQUESTS
 from pgherd.postgres.passwords import draw_password, make_verifier

@@ -11,8 +11,8 @@ import msgspec
 from pgherd.client.refusals import USER_ROLES
 from pgherd.client.session import LightSession, ReadingSession
 from pgherd.errors import Forbidden, NotFound, PgherdError, ReadOnly
-from pgherd.facts import decoding
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
 from pgjobs.keys import CREATED_BY

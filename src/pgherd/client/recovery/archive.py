@@ -28,7 +28,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, JobError, KubernetesError, PgherdError, UnknownJob
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.pods import Pod
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.jobs import query, submit
 from pgherd.kube.resources import PODS

@@ -16,7 +16,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER
 from pgherd.client.waiting import attempts
 from pgherd.errors import KubernetesError, NotFound, PgherdError
-from pgherd.facts.pods import Pod, troubles
+from pgherd.facts.objects.pods import Pod, troubles
 from pgherd.kube.client import LogOptions
 from pgherd.kube.resources import PODS, POSTGRESQLS, STATEFUL_SETS
 from pgjobs import READ_ARCHIVE, Request, earlier_queries

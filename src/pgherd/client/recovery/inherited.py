@@ -10,7 +10,7 @@ from typing import Any
 from pgherd.client.objects import Object, at_path
 from pgherd.client.session import Session
 from pgherd.errors import Forbidden
-from pgherd.facts.tracking import TRACKING
+from pgherd.facts.objects.tracking import TRACKING
 from pgherd.kube.resources import STATEFUL_SETS
 
 

@@ -28,7 +28,7 @@ from pgherd.client.recovery.timestamps import RecoveryTime, spelled
 from pgherd.client.session import Session
 from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.facts.template_check import record_in
+from pgherd.facts.records.template_check import record_in
 from pgjobs.keys import CONTROLLER
 from pgjobs.remote_access import CLEAR_PASSWORDS
 

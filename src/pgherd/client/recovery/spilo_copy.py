@@ -16,7 +16,7 @@ from pgherd.client.objects import Object, at_path
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER, read_members
 from pgherd.errors import Forbidden, KubernetesError, PgherdError
-from pgherd.facts.replication import COPY_SWITCHES
+from pgherd.facts.databases.replication import COPY_SWITCHES
 from pgherd.fields.copies import is_spilo
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.reader import Selection

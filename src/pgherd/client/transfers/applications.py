@@ -15,7 +15,7 @@ from pgherd.client.waiting import attempts
 from pgherd.desired import redirect
 from pgherd.desired.redirect import Route
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import DEPLOYMENTS, SECRETS
 from pgjobs.keys import REDIRECT, REDIRECT_DATABASES

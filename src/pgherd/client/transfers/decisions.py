@@ -15,7 +15,7 @@ from pgherd.client.transfers.interruption import Interruption
 from pgherd.client.transfers.section import Edit
 from pgherd.client.transfers.state import NEEDS_USER, Say, State, Stopped, Watch, read_state
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.kube.resources import POSTGRESQLS, SECRETS
 from pgherd.plan.operations.transfer import has_returned, has_switched
 from pgjobs import Phase

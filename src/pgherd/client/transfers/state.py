@@ -17,8 +17,8 @@ from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.client.waiting import attempts
 from pgherd.errors import Overloaded, PgherdError, Unreachable
-from pgherd.facts.jobs import job_report
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.reports.jobs import job_report
 from pgherd.plan.operations import transfer
 from pgjobs import TRANSFER, Phase, Report
 from pgjobs.earlier_reports import transfer_result

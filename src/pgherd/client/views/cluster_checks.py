@@ -21,8 +21,8 @@ from pgherd.client.views.members import read_members
 from pgherd.client.views.server_age import on_age, read_versions
 from pgherd.conditions.details import details_of
 from pgherd.errors import Forbidden, KubernetesError, NotFound, PgherdError
-from pgherd.facts import fingerprint
 from pgherd.facts.deletion_protection import has_policies, is_protected
+from pgherd.facts.objects import fingerprint
 from pgherd.kube.optional import is_served
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import (

@@ -23,9 +23,9 @@ from pgherd.desired.server_certificate import makes_certificate
 from pgherd.desired.store_situation import store_choice
 from pgherd.errors import Forbidden, ManifestError
 from pgherd.facts.key import Key
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import StateKey
-from pgherd.facts.view import View
 from pgherd.fields.paths import shown
 from pgherd.kube.resources import CONFIG_MAPS, SERVICES, STATEFUL_SETS, Ref
 from pgherd.observe.patroni_state import object_name, read_patroni_state

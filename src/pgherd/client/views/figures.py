@@ -20,14 +20,14 @@ from pgherd.client.views.overview import find
 from pgherd.client.views.performance import TIMEOUT, Question
 from pgherd.client.views.stopped import no_server
 from pgherd.errors import Forbidden, NotFound, PgherdError
-from pgherd.facts.data_volume import DataVolume, data_volume
 from pgherd.facts.instances import PATRONI_STATUS
-from pgherd.facts.member_volumes import MemberVolumes
 from pgherd.facts.members import Member
-from pgherd.facts.pods import Pod
-from pgherd.facts.slowness import slowness
-from pgherd.facts.usage import Usage, usage
-from pgherd.facts.volume_kinds import WAL
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.reports.data_volume import DataVolume, data_volume
+from pgherd.facts.reports.slowness import slowness
+from pgherd.facts.reports.usage import Usage, usage
+from pgherd.facts.volumes.member_volumes import MemberVolumes
+from pgherd.facts.volumes.volume_kinds import WAL
 from pgherd.kube.jobs import query
 from pgherd.kube.resources import CLAIMS, PODS
 from pgherd.patroni.answers import view_of_pods

@@ -19,15 +19,15 @@ from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.standby_data import describe_data
 from pgherd.errors import Forbidden, NotFound, PgherdError
-from pgherd.facts.data_volume import DataVolume, data_volume
 from pgherd.facts.instances import PATRONI_STATUS, Instance
 from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, PatroniCluster
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.view import View
 from pgherd.facts.patroni_state import StateKey
-from pgherd.facts.pods import Pod
-from pgherd.facts.replication_reports import replication_fault, shown_lag
+from pgherd.facts.reports.data_volume import DataVolume, data_volume
+from pgherd.facts.reports.replication_reports import replication_fault, shown_lag
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
-from pgherd.facts.volume_kinds import WAL
+from pgherd.facts.volumes.volume_kinds import WAL
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS, SERVICES, STATEFUL_SETS
 from pgherd.observe.instances import instances

@@ -17,11 +17,11 @@ from pgherd.api.configuration.options import value_of
 from pgherd.client.session import Session
 from pgherd.client.settings import Settings, published_objects
 from pgherd.errors import Forbidden, NotFound
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.metadata import Metadata
 from pgherd.facts.named_objects import InfrastructureRole, NamedObjects
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.teams import PostgresTeam, Teams
 from pgherd.facts.secret import Secret
-from pgherd.facts.teams import PostgresTeam, Teams
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.reader import Selection

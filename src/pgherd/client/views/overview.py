@@ -18,9 +18,9 @@ from pgherd.client.views.stopped import stop_in_effect
 from pgherd.columns import UNPROCESSED
 from pgherd.conditions.names import STOPPED
 from pgherd.errors import Forbidden, NotFound, PgherdError
-from pgherd.facts.data_volume import DataVolume
 from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.reports.data_volume import DataVolume
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.operation_stages import STAGES
 from pgherd.kube.reader import Selection

@@ -28,7 +28,7 @@ from pgherd.client.views.stopped import no_server
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.pods import Pod
 from pgherd.history import sentences
 from pgherd.history.ledger import Entry, Origin
 from pgherd.kube.jobs import query

@@ -28,15 +28,15 @@ from pgherd.client.views.untried import untried
 from pgherd.conditions.details import details_of
 from pgherd.desired.databases.secrets import role_secrets
 from pgherd.errors import Forbidden, NotFound
-from pgherd.facts import decoding
 from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.key import Key
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.postgresql import PostgresqlResource
 from pgherd.facts.rollout_slots import rollout_slots
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import fields
 from pgherd.forecast.durations import Durations
 from pgherd.forecast.forecast import Forecast, forecast
 from pgherd.history.durations import measured, pauses

@@ -10,8 +10,8 @@ from pgherd.client.views.outside import Outside
 from pgherd.errors import Forbidden
 from pgherd.facts.key import Key
 from pgherd.facts.members import MemberRole
+from pgherd.facts.objects.services import Service
 from pgherd.facts.observed import Observed
-from pgherd.facts.services import Service
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Selection
 from pgherd.kube.resources import POSTGRESQLS, SECRETS, SERVICES, Resource

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pgdiagnosis.units import duration
 from pgherd.facts.members import Member
-from pgherd.facts.replication_reports import data_age, replication_report, timestamp
+from pgherd.facts.reports.replication_reports import data_age, replication_report, timestamp
 from pgherd.plan.explain.replication_faults import symptom
 
 

@@ -6,10 +6,10 @@ from dataclasses import dataclass
 
 from pgherd.desired.tenants.offer import Offer, offer_of
 from pgherd.facts.certificates import ServerIdentity
-from pgherd.facts.inspection import inspection
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.replication_reports import replication_report
-from pgherd.facts.tenants import Answer, TenantReason
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.tenants import Answer, TenantReason
+from pgherd.facts.reports.inspection import inspection
+from pgherd.facts.reports.replication_reports import replication_report
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS

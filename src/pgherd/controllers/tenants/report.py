@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 import msgspec
 
 from pgherd.errors import Conflict, NotFound
-from pgherd.facts.ownership import TenantRecord
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.shared_objects import ObjectReference
-from pgherd.facts.tenants import DatabaseRequest, ListedTenant, RequestStatus
+from pgherd.facts.databases.ownership import TenantRecord
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.shared_objects import ObjectReference
+from pgherd.facts.objects.tenants import DatabaseRequest, ListedTenant, RequestStatus
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube
 from pgherd.kube.events import Recorder

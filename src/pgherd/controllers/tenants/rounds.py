@@ -27,10 +27,17 @@ from pgherd.desired.tenants.offer import Offer
 from pgherd.desired.tenants.pair import Lineage, Pair
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import DatabaseError, KubernetesError, NotLeading, PgherdError, Unreachable
+from pgherd.facts.databases.ownership import Ownership, TenantRecord
 from pgherd.facts.key import Key
-from pgherd.facts.ownership import Ownership, TenantRecord
-from pgherd.facts.postgresql import PostgresqlResource
-from pgherd.facts.tenants import Answer, DatabaseRequest, ListedTenant, TenantReason, TenantState, listed_tenants
+from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.tenants import (
+    Answer,
+    DatabaseRequest,
+    ListedTenant,
+    TenantReason,
+    TenantState,
+    listed_tenants,
+)
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.queue import Queue, work
 from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRESQLS, SECRETS

@@ -18,10 +18,10 @@ from pgherd.controllers.tenants.host import Host
 from pgherd.desired.tenants.pair import Pair
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import Conflict, DatabaseError, NotLeading, PgherdError, Unreachable
-from pgherd.facts.ownership import OwnedRole, Ownership, TenantRecord
+from pgherd.facts.databases.ownership import OwnedRole, Ownership, TenantRecord
+from pgherd.facts.databases.tenant_facts import TenantFacts, TenantSecrets
+from pgherd.facts.objects.tenants import Answer, TenantReason
 from pgherd.facts.secret import Secret
-from pgherd.facts.tenant_facts import TenantFacts, TenantSecrets
-from pgherd.facts.tenants import Answer, TenantReason
 from pgherd.kube.resources import POSTGRES_DATABASES
 from pgherd.observe.databases import CACHE_TTL
 from pgherd.observe.passwords import password_fits

@@ -8,7 +8,7 @@ from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.pods.sidecars import command_digest
 from pgherd.errors import Fault
-from pgherd.facts.inheritance import Kept, given_up
+from pgherd.facts.records.inheritance import Kept, given_up
 from pgjobs.keys import FOLLOW_CONFIGURATION
 
 

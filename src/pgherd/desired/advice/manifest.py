@@ -20,7 +20,7 @@ from pgherd.desired.poolers.settings import poolers
 from pgherd.desired.replicas import replica_count
 from pgherd.desired.version import upgrade_target
 from pgherd.errors import Fault
-from pgherd.facts.tracking import PRUNED_BY
+from pgherd.facts.objects.tracking import PRUNED_BY
 from pgherd.fields.paths import shown
 
 

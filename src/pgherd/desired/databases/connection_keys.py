@@ -25,7 +25,7 @@ from pgherd.desired.names import ServiceRole, pooler_name, service_name
 from pgherd.desired.per_context import per_context
 from pgherd.desired.poolers.settings import poolers
 from pgherd.desired.server_certificate import server_tls
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgjobs.keys import CONNECTION_KEYS
 

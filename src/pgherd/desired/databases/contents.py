@@ -10,7 +10,7 @@ from pgherd.desired.databases.grants import compared_grants
 from pgherd.desired.databases.pooler_lookup import DesiredLookup, desired_lookup
 from pgherd.desired.databases.schemas import DesiredSchemas, desired_schemas
 from pgherd.desired.streams.replication import DesiredPublications, desired_publications
-from pgherd.facts.declared import Grant
+from pgherd.facts.databases.declared import Grant
 
 
 @dataclass(frozen=True)

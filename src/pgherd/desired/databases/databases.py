@@ -12,8 +12,8 @@ from pgherd.desired.databases.prepared import prepared_databases
 from pgherd.desired.databases.roles import DesiredRoles
 from pgherd.desired.poolers.settings import reserved
 from pgherd.errors import Fault
-from pgherd.facts.catalogs import DatabaseLocale
-from pgherd.facts.inheritance import EarlierDefault
+from pgherd.facts.databases.catalogs import DatabaseLocale
+from pgherd.facts.records.inheritance import EarlierDefault
 from pgherd.fields.suggestions import nearest
 
 _LONGEST_NAME = 63

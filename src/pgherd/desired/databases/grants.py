@@ -13,8 +13,8 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.per_context import per_context
 from pgherd.errors import Fault
-from pgherd.facts.declared import ALL_TABLES, Grant
-from pgherd.facts.schemas import Kind
+from pgherd.facts.databases.declared import ALL_TABLES, Grant
+from pgherd.facts.databases.schemas import Kind
 
 _ON_TABLES = frozenset({"SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER"})
 _ON_SCHEMAS = frozenset({"CREATE", "USAGE"})

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pgherd.desired.context import Context
-from pgherd.facts.verifiers import MD5, SCRAM
+from pgherd.facts.databases.verifiers import MD5, SCRAM
 
 
 def password_encryption(ctx: Context) -> str:

@@ -11,7 +11,7 @@ from datetime import timedelta
 
 from pgherd.desired.context import Context
 from pgherd.desired.databases.teams import members_of
-from pgherd.facts.logins import PendingLogin
+from pgherd.facts.objects.logins import PendingLogin
 
 VALID = timedelta(hours=1)
 """Lifetime of the password, counted from the request."""

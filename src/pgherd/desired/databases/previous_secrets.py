@@ -10,9 +10,9 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Any
 
 from pgherd.desired.databases.rotation import login_date
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import StatefulSet
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import StatefulSet
 from pgjobs.keys import APPLIED
 
 _DATE_LENGTH = len("261231")

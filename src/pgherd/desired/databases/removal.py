@@ -2,7 +2,7 @@
 
 Invariants:
 
-* Only recorded objects can be removed (:mod:`pgherd.facts.declared`), never those created by hand.
+* Only recorded objects can be removed (:mod:`pgherd.facts.databases.declared`), never those created by hand.
 * A typo removes nothing. The owner of a listed database is kept, and nothing counts as removed while a section is
   partly invalid.
 * A role that a grant or a membership still names loses its flags, including LOGIN, but is not dropped.

@@ -26,9 +26,9 @@ from pgherd.desired.names import secret_name
 from pgherd.desired.per_context import per_context
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
 from pgherd.errors import Fault
-from pgherd.facts.catalogs import ROLE_FLAGS, SEARCH_PATH, path_text
+from pgherd.facts.databases.catalogs import ROLE_FLAGS, SEARCH_PATH, path_text
+from pgherd.facts.databases.verifiers import SCRAM
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import SCRAM
 
 ROLE_NAME = re.compile(r"[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*")
 """Names that a manifest may give to a role (spec api 2.4)."""

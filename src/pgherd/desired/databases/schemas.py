@@ -13,7 +13,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.databases import options_of
 from pgherd.desired.databases.prepared import PreparedDatabase, PreparedSchema, RoleSet, prepared_databases
 from pgherd.desired.databases.removal import named_databases
-from pgherd.facts.schemas import Creator, DefaultPrivilege, Kind
+from pgherd.facts.databases.schemas import Creator, DefaultPrivilege, Kind
 
 PUBLIC_SCHEMA = "public"
 

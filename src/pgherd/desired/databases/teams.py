@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.facts.teams import AdditionalTeams, TeamMap, Teams
+from pgherd.facts.objects.teams import AdditionalTeams, TeamMap, Teams
 
 TEAM = "pgherd.team"
 """Role setting that identifies a team role, even after the member has left all teams."""

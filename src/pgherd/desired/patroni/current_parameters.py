@@ -9,8 +9,8 @@ from typing import Any
 
 from pgherd.desired.patroni.spilo_configuration import LOCAL_PARAMETERS
 from pgherd.facts.members import PatroniCluster
+from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import Observed
-from pgherd.facts.view import fields
 from pgjobs import writer
 
 

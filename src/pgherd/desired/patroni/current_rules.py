@@ -6,9 +6,9 @@ import json
 
 from pgherd.desired.patroni.current_parameters import local_section, template_configuration
 from pgherd.desired.pods.environment import unescaped
-from pgherd.facts.member_settings import present_settings
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import Observed
+from pgherd.facts.reports.member_settings import present_settings
 from pgherd.facts.unknown import Unknown
 from pgjobs.access_rules import Replacement
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
-from pgherd.facts.member_settings import present_settings
+from pgherd.facts.reports.member_settings import present_settings
 from pgjobs.access_rules import Replacement
 from pgjobs.member_settings import (
     ACCESS_RULES,

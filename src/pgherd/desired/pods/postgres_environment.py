@@ -34,7 +34,7 @@ from pgherd.desired.pods.store import store_environment
 from pgherd.desired.pods.tls import certificates
 from pgherd.desired.version import desired_version
 from pgherd.facts.extensions import VARIABLE as EXTENSIONS
-from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.volumes.volume_layout import VolumeLayout
 
 
 @per_context

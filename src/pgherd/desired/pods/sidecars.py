@@ -27,7 +27,7 @@ from pgherd.desired.pods.wal_volume import wal_mounts
 from pgherd.desired.poolers.container import PLACES
 from pgherd.desired.poolers.settings import sidecar_poolers
 from pgherd.errors import Fault
-from pgherd.facts.fingerprint import intent
+from pgherd.facts.objects.fingerprint import intent
 
 
 @dataclass(frozen=True)

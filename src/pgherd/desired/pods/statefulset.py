@@ -24,7 +24,7 @@ from pgherd.desired.pods.volumes import POSTGRES, PodVolumes, data_mount, pod_vo
 from pgherd.desired.pods.wal_volume import wal_environment, wal_mounts
 from pgherd.desired.poolers.container import pooler_sidecars, sidecar_label, user_list_volumes
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.volumes.volume_layout import VolumeLayout
 from pgjobs.keys import CREATED_FOR_CLONE, CREATED_FOR_WAL
 
 _FIXED_PORTS = {"PGPORT": "5432", "APIPORT": "8008"}

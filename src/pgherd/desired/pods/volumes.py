@@ -18,7 +18,7 @@ from pgherd.desired.pods.store import store_volumes
 from pgherd.desired.pods.tls import certificates
 from pgherd.desired.pods.wal_volume import wal_mounts
 from pgherd.errors import Fault
-from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.volumes.volume_layout import VolumeLayout
 
 POSTGRES = "postgres"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.pods.environment import Environment, variable
-from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.volumes.volume_layout import VolumeLayout
 from pgjobs.wal_volume import MOUNT, VARIABLE
 
 

@@ -31,8 +31,8 @@ from pgherd.desired.poolers.settings import (
 from pgherd.desired.poolers.sizes import pod_sizes
 from pgherd.desired.poolers.user_list import VERSION_VARIABLE, desired_version
 from pgherd.desired.server_certificate import makes_certificate
+from pgherd.facts.databases.user_lists import FILE
 from pgherd.facts.poolers import GATE_BESIDE_PATRONI, SIDECAR
-from pgherd.facts.user_lists import FILE
 from pgjobs.keys import SIDECAR_POOLER
 
 USER, GROUP = 100, 101

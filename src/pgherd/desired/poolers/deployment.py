@@ -31,8 +31,8 @@ from pgherd.desired.poolers.settings import (
     sidecar_poolers,
 )
 from pgherd.desired.poolers.user_list import desired_passwords, desired_version
+from pgherd.facts.databases.user_lists import FILE, user_list_text
 from pgherd.facts.instances import WRITTEN_BY_OTHERS
-from pgherd.facts.user_lists import FILE, user_list_text
 from pgjobs.keys import ROTATED, USER_LIST_VERSION
 
 READ_AT_START = (ROTATED, USER_LIST_VERSION)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pgherd.api.manifest.pooler import ConnectionPooler
 from pgherd.desired.context import Context
 from pgherd.desired.names import ServiceRole, pooler_name
-from pgherd.facts.inheritance import EarlierDefault
+from pgherd.facts.records.inheritance import EarlierDefault
 
 #: Role of the change data capture, a system role when there are streams.
 STREAM_ROLE = "fes_user"

@@ -13,8 +13,8 @@ from __future__ import annotations
 from pgherd.desired.context import Context
 from pgherd.desired.names import ServiceRole, pooler_auth_secret
 from pgherd.desired.poolers.settings import pooler_user, unknown_users
+from pgherd.facts.databases.user_lists import Version
 from pgherd.facts.secret import Secret
-from pgherd.facts.user_lists import Version
 
 VERSION_VARIABLE = "PGHERD_USER_LIST_VERSION"
 """Has the version in a sidecar, because the annotations of database pods change without new pods."""

@@ -19,9 +19,9 @@ from pgherd.desired.tenants.hand_over import obstacle_to_hand_over
 from pgherd.desired.tenants.offer import Offer
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import ManifestError
+from pgherd.facts.databases.ownership import Ownership, TenantRecord
 from pgherd.facts.key import Key
-from pgherd.facts.ownership import Ownership, TenantRecord
-from pgherd.facts.tenants import Answer, DatabaseRequest, TenantReason
+from pgherd.facts.objects.tenants import Answer, DatabaseRequest, TenantReason
 from pgherd.facts.unknown import Unknown
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.tenants.offer import Offer
-from pgherd.facts.ownership import OtherOwner, OwnedRole, Ownership, RoleGrant
+from pgherd.facts.databases.ownership import OtherOwner, OwnedRole, Ownership, RoleGrant
 from pgjobs.sql_quoting import readable_identifier
 
 _LONGEST_SQL = 600

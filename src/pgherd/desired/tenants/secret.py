@@ -14,7 +14,7 @@ from pgherd.desired.databases.uri_variants import VARIANTS
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.facts.certificates import AUTHORITIES
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgjobs.keys import SECRET_TENANT
 

@@ -8,8 +8,8 @@ from pgherd.api.manifest.postgres_database import PostgresDatabase
 from pgherd.desired.databases.contents import DesiredContents
 from pgherd.desired.databases.schemas import DesiredSchemas
 from pgherd.desired.tenants.offer import Offer
-from pgherd.facts.ownership import TenantRecord
-from pgherd.facts.tenants import DatabaseRequest
+from pgherd.facts.databases.ownership import TenantRecord
+from pgherd.facts.objects.tenants import DatabaseRequest
 
 
 @dataclass(frozen=True)

@@ -11,13 +11,13 @@ from pgherd.api.quantity import parse
 from pgherd.desired.backup_proof import desired_proof_job
 from pgherd.desired.logical_backup import desired_backup_job
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.archive import archive_of
 from pgherd.facts.capacities import claim_sizes
 from pgherd.facts.no_data import is_still_empty
+from pgherd.facts.objects.view import View, fields
+from pgherd.facts.objects.workloads import CronJob
 from pgherd.facts.observed import Observed
-from pgherd.facts.view import View, fields
-from pgherd.facts.volume_kinds import DATA
-from pgherd.facts.workloads import CronJob
+from pgherd.facts.reports.archive import archive_of
+from pgherd.facts.volumes.volume_kinds import DATA
 from pgherd.plan.apply import plan_apply
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import Step

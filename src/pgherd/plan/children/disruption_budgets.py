@@ -17,8 +17,8 @@ from pgherd.desired.network.disruption_budgets import (
     desired_primary_budget,
     desired_replica_budget,
 )
+from pgherd.facts.objects.workloads import PodDisruptionBudget
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.workloads import PodDisruptionBudget
 from pgherd.plan.apply import plan_apply
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import Delete, Step, Wait

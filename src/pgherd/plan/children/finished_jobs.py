@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.labels import BACKUP_PROOF, LOGICAL_BACKUP
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.pods import Pod
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.keys import JOB_POD_ENDED

@@ -20,13 +20,13 @@ from pgherd.desired.network.network_policy import (
     patroni_policy_name,
 )
 from pgherd.errors import Fault
-from pgherd.facts.member_settings import knows_settings
+from pgherd.facts.objects.services import NamespacePolicies
+from pgherd.facts.objects.tenants import listed_tenants
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
-from pgherd.facts.services import NamespacePolicies
+from pgherd.facts.reports.member_settings import knows_settings
 from pgherd.facts.spilo import runs_spilo
-from pgherd.facts.tenants import listed_tenants
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgherd.plan.apply import plan_apply
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked

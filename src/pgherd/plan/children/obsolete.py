@@ -13,7 +13,7 @@ import msgspec
 from pgherd.desired.labels import base_labels
 from pgherd.desired.obsolete import Obsolete, obsolete_children
 from pgherd.desired.streams.event_streams import stream_object_names
-from pgherd.facts.event_streams import FabricEventStream
+from pgherd.facts.objects.event_streams import FabricEventStream
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.publications import leftovers
 from pgherd.plan.secrets.secret_access import controller_of

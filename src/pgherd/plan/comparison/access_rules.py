@@ -13,9 +13,9 @@ from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_parameters import template_configuration
 from pgherd.desired.patroni.current_rules import current_rules, own_rules, present_replacement
 from pgherd.desired.template_check import postgres_image
-from pgherd.facts.member_settings import reloads_rules
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
+from pgherd.facts.reports.member_settings import reloads_rules
 from pgherd.plan.comparison.extensions import in_effect
 from pgjobs.access_rules import digest
 

@@ -11,9 +11,9 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from pgherd.api.quantity import parse
-from pgherd.facts.pods import Container, Pod, Resources
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import StatefulSet
+from pgherd.facts.objects.pods import Container, Pod, Resources
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import StatefulSet
 from pgherd.plan.comparison.template import template_digest, template_of
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import RESIZED_FROM

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 from pgherd.desired.context import Context
 from pgherd.desired.template_check import CONTAINER, check_name
+from pgherd.facts.objects.pods import ContainerStatus, Pod, troubles
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import ContainerStatus, Pod, troubles
 from pgjobs.keys import CHECK_OMISSIONS
 
 _NO_IMAGE = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")

@@ -19,12 +19,12 @@ from pgherd.desired.context import Context
 from pgherd.desired.databases.grants import desired_grants, kept_grants, left_grants
 from pgherd.desired.databases.removal import DISABLE, KEEP, action, left, named_databases, named_roles, others_roles
 from pgherd.errors import Fault, ManifestError
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.contents import Contents
-from pgherd.facts.declared import Declared, Grant, OptionKind, RoleOption
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.contents import Contents
+from pgherd.facts.databases.declared import Declared, Grant, OptionKind, RoleOption
+from pgherd.facts.databases.schemas import Kind
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
-from pgherd.facts.schemas import Kind
-from pgherd.facts.view import View
 from pgherd.plan.comparison.role_options import options_to_record
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import DECLARED

@@ -7,11 +7,11 @@ from pgherd.desired.context import Context
 from pgherd.desired.pods.extensions import extensions_value
 from pgherd.desired.template_check import postgres_image
 from pgherd.desired.version import raised_version
-from pgherd.facts import decoding
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.extensions import Delivered, delivered
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.pods import Pod
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod
 
 
 def in_effect(observed: Observed, ctx: Context) -> Delivered | None:

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from pgherd.api.quantity import parse
-from pgherd.facts.workloads import StatefulSet
+from pgherd.facts.objects.workloads import StatefulSet
 from pgherd.plan.comparison.zalando_template import unordered
 from pgherd.plan.steps import Manifest
 

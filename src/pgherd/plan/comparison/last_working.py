@@ -12,10 +12,10 @@ from pgherd.desired.annotations import custom_pod_annotations
 from pgherd.desired.context import Context
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.errors import ManifestError
-from pgherd.facts import fingerprint
-from pgherd.facts.last_working import FailedChange, LastWorking, read_record, record_name
 from pgherd.facts.minor_versions import data_writer
+from pgherd.facts.objects import fingerprint
 from pgherd.facts.observed import Observed
+from pgherd.facts.records.last_working import FailedChange, LastWorking, read_record, record_name
 from pgherd.plan.comparison.template import images, template_digest
 from pgherd.plan.steps import Manifest
 from pgjobs.older_servers import harms

@@ -13,9 +13,9 @@ from typing import Any
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.dynamic_configuration import NO_KEYS, Keys, managed_keys, unsettled_keys
 from pgherd.facts.members import PatroniCluster
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import MANAGED_KEYS
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 
 from pgherd.facts.extensions import delivered
+from pgherd.facts.objects.pods import Pod
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod
 from pgjobs import older_servers
 from pgjobs.image_needs import Needs
 

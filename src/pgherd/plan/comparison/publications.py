@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from pgherd.desired.context import Context
 from pgherd.desired.streams.replication import desired_publications
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.contents import Contents
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.contents import Contents
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.unknown import Unknown
 

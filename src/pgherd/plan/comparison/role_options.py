@@ -23,8 +23,8 @@ from pgherd.desired.databases.rotation import rotated_logins
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.desired.databases.user_options import user_options
 from pgherd.desired.per_context import per_context
-from pgherd.facts.catalogs import ROLE_FLAGS, Catalogs
-from pgherd.facts.declared import OptionKind, RoleOption
+from pgherd.facts.databases.catalogs import ROLE_FLAGS, Catalogs
+from pgherd.facts.databases.declared import OptionKind, RoleOption
 
 _GIVEN_FLAGS = {
     RoleOrigin.MANIFEST: frozenset(ROLE_FLAGS) - {"INHERIT"},

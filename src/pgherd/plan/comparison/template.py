@@ -21,9 +21,9 @@ from hashlib import blake2b
 from typing import Any
 
 from pgherd.api.quantity import parse
-from pgherd.facts.requested_images import images_record
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import Deployment, StatefulSet
+from pgherd.facts.objects.requested_images import images_record
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import Deployment, StatefulSet
 from pgherd.plan.comparison.template_changes import template_changes
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import MADE_FOR, REQUESTED_IMAGES, ROLLING_UPDATE_FLAG, TEMPLATE_CHANGE, TEMPLATE_DIGEST

@@ -24,11 +24,11 @@ from pgherd.facts.admission import is_being_restored
 from pgherd.facts.extensions import Delivered, delivered
 from pgherd.facts.instances import Instance
 from pgherd.facts.no_data import never_started
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod
-from pgherd.facts.template_check import REQUIRE, SKIP, Outcome, Record, TemplateCheck, recorded
-from pgherd.facts.upgrades import previous_data
-from pgherd.facts.view import fields
+from pgherd.facts.records.template_check import REQUIRE, SKIP, Outcome, Record, TemplateCheck, recorded
+from pgherd.facts.reports.upgrades import previous_data
 from pgherd.plan.comparison.check_pods import CheckPods, is_same_refusal, warnings
 from pgherd.plan.comparison.extensions import in_effect
 from pgherd.plan.steps import Manifest

@@ -12,13 +12,13 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from pgherd.desired.annotations import NO_CONSOLIDATION
-from pgherd.facts.adopted_fields import ZALANDO_OWNERS, removed_fields
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.event_streams import FabricEventStream
+from pgherd.facts.objects.adopted_fields import ZALANDO_OWNERS, removed_fields
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.event_streams import FabricEventStream
+from pgherd.facts.objects.services import Service
+from pgherd.facts.objects.view import View, fields
+from pgherd.facts.objects.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
 from pgherd.facts.secret import Secret
-from pgherd.facts.services import Service
-from pgherd.facts.view import View, fields
-from pgherd.facts.workloads import CronJob, Deployment, PodDisruptionBudget, StatefulSet
 from pgherd.plan.comparison.zalando_template import Fields, amounts, cleaned, container_differences, unordered
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import PREFIX

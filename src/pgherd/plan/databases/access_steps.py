@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from pgherd.facts.declared import ALL_TABLES
-from pgherd.facts.schemas import Kind
+from pgherd.facts.databases.declared import ALL_TABLES
+from pgherd.facts.databases.schemas import Kind
 from pgherd.plan.databases.sql_steps import ContentStep, RoleStep, SqlStep, database_subject, role_subject
 from pgherd.plan.steps import Impact
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.databases.connection_keys import key_changes
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.rotation import plan_rotation
 from pgherd.plan.databases.secrets import plan_role_secrets

@@ -10,7 +10,7 @@ from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.databases.databases import locale_of
 from pgherd.errors import Fault
-from pgherd.facts.contents import Contents
+from pgherd.facts.databases.contents import Contents
 from pgherd.facts.observed import Observed
 from pgherd.fields.paths import path_of
 from pgjobs.sql_quoting import readable_identifier

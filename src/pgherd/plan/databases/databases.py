@@ -8,7 +8,7 @@ from pgherd.desired.databases.databases import DesiredDatabase, DesiredDatabases
 from pgherd.desired.databases.guests import Guests
 from pgherd.desired.databases.roles import DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import CLOSED_PUBLIC_SCHEMA, Catalogs
+from pgherd.facts.databases.catalogs import CLOSED_PUBLIC_SCHEMA, Catalogs
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.access_steps import AdmitToPublicSchema
 from pgherd.plan.databases.guests import AT_ONCE

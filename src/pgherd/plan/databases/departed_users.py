@@ -18,7 +18,7 @@ from datetime import datetime, timedelta
 
 from pgherd.desired.databases.removal import KEEP, action, named_roles
 from pgherd.desired.databases.teams import LEFT, TEAM
-from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.sql_steps import RetireLogin
 from pgherd.plan.plan import Blocked

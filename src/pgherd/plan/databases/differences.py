@@ -16,7 +16,7 @@ from pgherd.desired.databases.databases import desired_databases
 from pgherd.desired.databases.roles import ACTS_AS, DesiredRole, DesiredRoles, desired_roles
 from pgherd.desired.databases.search_paths import OWN_PATH
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
-from pgherd.facts.catalogs import (
+from pgherd.facts.databases.catalogs import (
     INVALID_DATABASE,
     SEARCH_PATH,
     Catalogs,

@@ -15,8 +15,8 @@ from collections.abc import Collection, Iterator
 from pgherd.desired.context import Context
 from pgherd.desired.databases.roles import ACTS_AS, TAKEN_FLAGS, DesiredRole, DesiredRoles, login_flags
 from pgherd.desired.databases.rotation import rotated_logins
-from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.verifiers import SCRAM
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.verifiers import SCRAM
 from pgherd.plan.comparison.role_options import role_of_login
 from pgherd.plan.databases.login_limits import limit_changes
 from pgherd.plan.databases.sql_steps import (

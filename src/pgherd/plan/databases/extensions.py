@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from pgherd.desired.databases.schemas import PUBLIC_SCHEMA, DesiredSchemas
-from pgherd.facts.schemas import ExtensionFacts, Installable, Schemas
+from pgherd.facts.databases.schemas import ExtensionFacts, Installable, Schemas
 from pgherd.fields.suggestions import nearest
 from pgherd.plan.databases.schema_steps import CreateExtension, MoveExtension, UpdateExtension
 from pgherd.plan.plan import Blocked

@@ -13,8 +13,8 @@ from itertools import groupby
 from pgherd.desired.context import Context
 from pgherd.desired.databases.grants import compared_grants, desired_grants, kept_grants, left_grants, prepared_creators
 from pgherd.desired.databases.removal import named_databases
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.declared import Grant, GrantFacts
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.declared import Grant, GrantFacts
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.declared import is_gone

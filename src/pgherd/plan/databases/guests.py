@@ -18,7 +18,7 @@ from pgherd.desired.databases.prepared import prepared_databases
 from pgherd.desired.databases.removal import named_databases, named_roles
 from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.poolers.settings import pooler_user
-from pgherd.facts.catalogs import Catalogs, DatabaseFacts
+from pgherd.facts.databases.catalogs import Catalogs, DatabaseFacts
 from pgherd.plan.databases.access_steps import AdmitGuests
 
 AT_ONCE = 1000

@@ -7,8 +7,8 @@ operator 1.x stores MD5, and the cluster's clients may not support SCRAM.
 from __future__ import annotations
 
 from pgherd.desired.databases.roles import DesiredRoles
-from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.verifiers import MD5, method_of
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.verifiers import MD5, method_of
 from pgherd.plan.cluster import Cluster
 
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from pgherd.api.manifest.database_options import InitSql
 from pgherd.desired.databases.databases import desired_databases
 from pgherd.desired.databases.schemas import desired_schemas
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.roles import available_roles
 from pgherd.plan.databases.schemas import schema_changes

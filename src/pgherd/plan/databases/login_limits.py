@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.databases.roles import COPIED_LIMITS
-from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
 from pgherd.plan.databases.sql_steps import CopyLimits
 from pgjobs.sql_quoting import readable_identifier
 

@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.instances import Instance
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject, SetSuperuserPassword, Step, Wait

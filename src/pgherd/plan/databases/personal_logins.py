@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 
 from pgherd.desired.databases.personal_logins import VALID, rights_of
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.logins import PendingLogin, login_role
-from pgherd.facts.verifiers import Verifier
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.verifiers import Verifier
+from pgherd.facts.objects.logins import PendingLogin, login_role
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.sql_steps import GiveLogin
 from pgherd.plan.steps import PatchObject, Step

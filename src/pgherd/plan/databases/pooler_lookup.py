@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from pgherd.desired.databases import pooler_lookup
 from pgherd.desired.databases.pooler_lookup import DesiredLookup, desired_lookup
 from pgherd.errors import Fault
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.contents import FunctionFacts, LookupFacts
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.contents import FunctionFacts, LookupFacts
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.sql_steps import InstallLookup

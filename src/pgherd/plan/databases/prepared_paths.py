@@ -16,7 +16,7 @@ import msgspec
 
 from pgherd.desired.databases.roles import DesiredRole
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import SEARCH_PATH, path_text, setting_values
+from pgherd.facts.databases.catalogs import SEARCH_PATH, path_text, setting_values
 
 REPLACED_PATH = "pgherd.replaced_search_path"
 """Setting of a prepared role while the manifest lists its path: a :class:`_Record` as JSON."""

@@ -23,8 +23,8 @@ from pgherd.desired.streams.replication import (
     desired_publications,
     stream_slots,
 )
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.contents import Contents
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.contents import Contents
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.publications import is_published, leftovers

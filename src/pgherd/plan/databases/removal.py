@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pgherd.desired.context import Context
 from pgherd.desired.databases.removal import DISABLE, DROP, action, left, named_databases
 from pgherd.desired.databases.roles import desired_roles
-from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.role_options import handed_over, logins_by_role
 from pgherd.plan.databases.access_steps import CloseDatabase, DropDatabase, DropPrivileges, OpenDatabase

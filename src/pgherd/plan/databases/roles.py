@@ -14,11 +14,11 @@ from collections.abc import Iterator
 from pgherd.desired.context import Context
 from pgherd.desired.databases.roles import ACTS_AS, DesiredRole, DesiredRoles
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import SEARCH_PATH, Catalogs, RoleFacts, setting_values
-from pgherd.facts.declared import OptionKind
+from pgherd.facts.databases.catalogs import SEARCH_PATH, Catalogs, RoleFacts, setting_values
+from pgherd.facts.databases.declared import OptionKind
+from pgherd.facts.databases.verifiers import method_of
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.unknown import LoginRefused, Unknown
-from pgherd.facts.verifiers import method_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.role_options import options_to_undo, role_of_login
 from pgherd.plan.databases.earlier_logins import take_flags

@@ -34,9 +34,9 @@ from pgherd.desired.databases.rotation import (
 )
 from pgherd.desired.databases.secrets import RoleSecret, encoded, encoded_secret
 from pgherd.desired.databases.user_options import password_sources
-from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.verifiers import SCRAM
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.verifiers import SCRAM
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.earlier_logins import earlier_login_changes
 from pgherd.plan.databases.login_limits import new_lockout

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from pgherd.facts.schemas import DefaultPrivilege
+from pgherd.facts.databases.schemas import DefaultPrivilege
 from pgherd.plan.databases.sql_steps import ContentStep, role_subject
 
 

@@ -18,9 +18,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from pgherd.desired.databases.schemas import PUBLIC_SCHEMA, DesiredSchema, DesiredSchemas, desired_schemas
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.contents import Contents
-from pgherd.facts.schemas import SchemaFacts, Schemas
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.contents import Contents
+from pgherd.facts.databases.schemas import SchemaFacts, Schemas
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import installable

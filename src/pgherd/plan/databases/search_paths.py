@@ -19,8 +19,8 @@ from pgherd.desired.databases.roles import ACTS_AS, DesiredRole, DesiredRoles
 from pgherd.desired.databases.schemas import PUBLIC_SCHEMA
 from pgherd.desired.databases.search_paths import OWN_PATH, SharedSchemas, shared_schemas
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import SEARCH_PATH, Catalogs, path_text, setting_values
-from pgherd.facts.contents import Contents
+from pgherd.facts.databases.catalogs import SEARCH_PATH, Catalogs, path_text, setting_values
+from pgherd.facts.databases.contents import Contents
 from pgherd.plan.databases.prepared_paths import extends_path, path_settings
 from pgherd.plan.databases.roles import available_roles
 from pgherd.plan.databases.sql_steps import SetSearchPath

@@ -23,9 +23,9 @@ from pgherd.desired.databases.secrets import (
 from pgherd.desired.poolers.deployment import desired_pooler_auth_secret
 from pgherd.desired.poolers.settings import sidecar_poolers, unknown_users
 from pgherd.errors import Fault
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.fingerprint import same_data
-from pgherd.facts.view import View
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.fingerprint import same_data
+from pgherd.facts.objects.view import View
 from pgherd.plan.apply import MISSING, plan_apply
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.rotation_steps import CopyPassword

@@ -14,7 +14,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field
 
 from pgherd.desired.databases.pooler_lookup import SOURCE
-from pgherd.facts.catalogs import DatabaseLocale
+from pgherd.facts.databases.catalogs import DatabaseLocale
 from pgherd.facts.secret import Secret
 from pgherd.plan.steps import Impact, Step
 from pgjobs.sql_quoting import readable_identifier

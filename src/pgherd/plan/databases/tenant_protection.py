@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.ownership import TenantRecord
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.ownership import TenantRecord
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.access_steps import AdmitGuests, DropPrivileges, PrivilegeStep
 from pgherd.plan.databases.sql_steps import HandOver, InstallLookup, PublicationStep, RevokeMembership, SqlStep

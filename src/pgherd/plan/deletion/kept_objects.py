@@ -12,11 +12,11 @@ import msgspec
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.desired.manifest import without_nulls
-from pgherd.facts.config_and_storage import HISTORY, ConfigMap
 from pgherd.facts.deletion_protection import is_protected
-from pgherd.facts.metadata import OwnerReference
+from pgherd.facts.objects.config_and_storage import HISTORY, ConfigMap
+from pgherd.facts.objects.metadata import OwnerReference
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
-from pgherd.facts.view import View
 from pgherd.plan.deletion.only_copy import keeps_data, label_protected_claims
 from pgherd.plan.deletion.tear_down import Group, groups, members_of
 from pgherd.plan.steps import PatchObject

@@ -17,7 +17,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.conditions.problems import is_restorable
 from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.observed import Observed
-from pgherd.facts.previous_copies import stored_copies
+from pgherd.facts.records.previous_copies import stored_copies
 from pgherd.plan.steps import PatchObject
 from pgherd.plan.volumes.consent import has_consent
 from pgjobs.keys import ONLY_COPY, PROTECTED

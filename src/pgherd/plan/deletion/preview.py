@@ -12,7 +12,7 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.conditions.problems import is_restorable
 from pgherd.facts.observed import Observed
-from pgherd.facts.previous_copies import stored_copies
+from pgherd.facts.records.previous_copies import stored_copies
 from pgherd.plan.deletion.tear_down import groups, members_of, protection, stays_because
 from pgherd.plan.plan import Blocked
 from pgjobs.keys import DELETION_CONFIRMED

@@ -38,14 +38,14 @@ from pgherd.desired.names import (
     replica_budget_name,
 )
 from pgherd.desired.template_check import NAME_SUFFIX
-from pgherd.facts import volume_kinds
 from pgherd.facts.deletion_protection import is_protected, refusal
-from pgherd.facts.member_volumes import MemberVolumes
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod
 from pgherd.facts.secret_owner import claimed_by
 from pgherd.facts.temporary_clone import awaits_refresh
-from pgherd.facts.view import View
+from pgherd.facts.volumes import volume_kinds
+from pgherd.facts.volumes.member_volumes import MemberVolumes
 from pgherd.plan.deletion.free_name import frees_name, plan_free_name
 from pgherd.plan.deletion.only_copy import keeps_data, label_claims
 from pgherd.plan.operations import transfer

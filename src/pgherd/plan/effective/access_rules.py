@@ -14,8 +14,8 @@ from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_rules import current_rules
 from pgherd.desired.patroni.unusable_rules import lockouts, malformed
 from pgherd.errors import Fault
-from pgherd.facts import fingerprint
 from pgherd.facts.no_data import never_started
+from pgherd.facts.objects import fingerprint
 from pgherd.facts.observed import Observed
 from pgherd.facts.verdicts import FieldVerdict, Outcome, RunningValues
 from pgherd.plan.effective.policy import without_trial

@@ -12,8 +12,8 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
 from pgherd.errors import Fault
 from pgherd.facts.no_data import never_started
+from pgherd.facts.objects.pods import troubles
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import troubles
 from pgherd.facts.verdicts import FieldVerdict, Outcome, Scope
 from pgherd.plan.comparison.extensions import entries_in_effect
 from pgherd.plan.previous_data.guard import in_the_way

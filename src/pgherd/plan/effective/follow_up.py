@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pgherd.facts.observed import Observed
-from pgherd.facts.stored_refusals import FailingTrial, StoredRefusal, StoredRefusals, stored_refusals
+from pgherd.facts.records.stored_refusals import FailingTrial, StoredRefusal, StoredRefusals, stored_refusals
 from pgherd.facts.trials import ObstacleKind
 from pgherd.facts.verdicts import Outcome, Verdicts
 from pgherd.plan.cluster import Cluster

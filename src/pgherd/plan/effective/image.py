@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from pgherd.desired.context import Context
 from pgherd.errors import Fault
-from pgherd.facts import template_check
 from pgherd.facts.observed import Observed
-from pgherd.facts.template_check import REQUIRE
+from pgherd.facts.records import template_check
+from pgherd.facts.records.template_check import REQUIRE
 from pgherd.facts.verdicts import FieldVerdict, Outcome, RunningValues, Scope
 from pgherd.plan.comparison.extensions import in_effect
 from pgjobs.keys import CHECK_OVERRIDE, CHECK_RESULT

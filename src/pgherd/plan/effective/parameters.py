@@ -18,7 +18,7 @@ from pgherd.desired.patroni.server_parameters import CHOICES, value_fault
 from pgherd.desired.patroni.tuned_parameters import tuned_for_trial
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS, Unusable, unusable_parameters
 from pgherd.errors import Fault, ManifestError
-from pgherd.facts import fingerprint
+from pgherd.facts.objects import fingerprint
 from pgherd.facts.observed import Observed
 from pgherd.facts.verdicts import FieldVerdict, Outcome, RunningValues, Scope
 from pgherd.fields.paths import shown

@@ -19,7 +19,7 @@ from dataclasses import replace
 
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
-from pgherd.facts.stored_refusals import stored_refusals
+from pgherd.facts.records.stored_refusals import stored_refusals
 from pgherd.facts.trials import PATIENCE, Obstacle, ObstacleKind
 from pgherd.facts.verdicts import FieldVerdict, Outcome, RunningValues
 

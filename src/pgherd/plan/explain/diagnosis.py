@@ -9,9 +9,9 @@ from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import HEALTHY_STATES
+from pgherd.facts.objects.pods import Pod
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod
-from pgherd.facts.replication_reports import fault_of_new_copy
+from pgherd.facts.reports.replication_reports import fault_of_new_copy
 from pgherd.plan.explain.replication_faults import explain
 
 PROMOTED_WITHIN = timedelta(seconds=30)

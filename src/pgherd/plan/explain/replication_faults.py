@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from pgherd.facts.members import Member
-from pgherd.facts.replication_reports import timestamp
+from pgherd.facts.reports.replication_reports import timestamp
 from pgjobs.replication import Cause, Fault, Stage
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from pgherd.facts.election import all_are_empty
 from pgherd.facts.observed import Observed
-from pgherd.facts.upgrades import previous_data
+from pgherd.facts.reports.upgrades import previous_data
 from pgherd.fields.operation_stages import StageName
 
 

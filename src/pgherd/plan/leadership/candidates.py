@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pgherd.facts.members import Member, MemberRole, PatroniCluster
-from pgherd.facts.replication_reports import replication_fault
+from pgherd.facts.reports.replication_reports import replication_fault
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.explain.replication_faults import symptom
 from pgjobs.replication import Cause

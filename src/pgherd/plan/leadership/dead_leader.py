@@ -22,10 +22,10 @@ from collections.abc import Container, Iterator
 from datetime import datetime, timedelta
 
 from pgherd.facts.members import Member
+from pgherd.facts.objects.pods import Pod
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import Lock
-from pgherd.facts.pods import Pod
-from pgherd.facts.replica_streams import ReplicaStreams
+from pgherd.facts.reports.replica_streams import ReplicaStreams
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.store_steps import ReleaseInEtcd, ReleaseLock
 

@@ -13,8 +13,8 @@ from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.minor_versions import older_members
+from pgherd.facts.objects.requested_images import requested_images
 from pgherd.facts.observed import Observed
-from pgherd.facts.requested_images import requested_images
 from pgherd.plan.comparison.template import images
 from pgherd.plan.leadership.candidates import NoCandidate, choose_candidate
 from pgherd.plan.steps import Switchover

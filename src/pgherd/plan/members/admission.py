@@ -31,9 +31,9 @@ from pgherd.facts.admission import (
     request_of,
 )
 from pgherd.facts.instances import Instance
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import StateKey
-from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import is_written, made_for, template_of
 from pgherd.plan.explain.diagnosis import cause

@@ -15,9 +15,9 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member
 from pgherd.facts.minor_versions import older_members
 from pgherd.facts.no_data import never_started
-from pgherd.facts.pods import Pod
-from pgherd.facts.requested_images import requested_images
-from pgherd.facts.workloads import REVISION
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.requested_images import requested_images
+from pgherd.facts.objects.workloads import REVISION
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import images, template_of
 from pgherd.plan.members.failed_start import cannot_start

@@ -18,8 +18,8 @@ from typing import Any
 from pgherd.desired.pods.volumes import POSTGRES
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.no_data import never_started
+from pgherd.facts.objects.view import fields
 from pgherd.facts.store import ETCD3_ADDRESSES, VARIABLE, Store, StoreKind, recorded_store
-from pgherd.facts.view import fields
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest

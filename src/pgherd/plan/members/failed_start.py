@@ -13,8 +13,8 @@ from datetime import datetime, timedelta
 from pgherd.api.duration import format_duration
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.facts.instances import PATRONI_STATUS, Instance
+from pgherd.facts.objects.pods import ContainerStatus, Pod
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import ContainerStatus, Pod
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import template_of
 from pgherd.plan.explain.diagnosis import cause

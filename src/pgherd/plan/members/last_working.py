@@ -32,13 +32,13 @@ from pgherd.desired.patroni.spilo_configuration import LOCAL_PARAMETERS, bootstr
 from pgherd.desired.patroni.unusable_parameters import PARAMETERS
 from pgherd.errors import Fault
 from pgherd.facts.instances import Instance
-from pgherd.facts.last_working import KEY, FailedChange, LastWorking, Suspicion, record_name
 from pgherd.facts.minor_versions import older_members, running_version
-from pgherd.facts.template_check import Outcome
+from pgherd.facts.objects.workloads import StatefulSet
+from pgherd.facts.records.last_working import KEY, FailedChange, LastWorking, Suspicion, record_name
+from pgherd.facts.records.template_check import Outcome
+from pgherd.facts.reports.wal_volume import template_stage
 from pgherd.facts.verdicts import Scope
-from pgherd.facts.volume_layout import VolumeLayout
-from pgherd.facts.wal_volume import template_stage
-from pgherd.facts.workloads import StatefulSet
+from pgherd.facts.volumes.volume_layout import VolumeLayout
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.last_working import is_too_old
 from pgherd.plan.comparison.template import is_new_template, template_of

@@ -16,8 +16,8 @@ from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.desired.replicas import replica_count
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member
-from pgherd.facts.merge_patch import merged
-from pgherd.facts.read_only import is_read_only_mode
+from pgherd.facts.objects.merge_patch import merged
+from pgherd.facts.reports.read_only import is_read_only_mode
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.publications import in_time

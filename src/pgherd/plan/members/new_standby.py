@@ -11,9 +11,9 @@ import json
 from datetime import UTC, datetime, timedelta
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.member_settings import knows_settings
 from pgherd.facts.members import Member, MemberRole, PatroniCluster
 from pgherd.facts.observed import Observed
+from pgherd.facts.reports.member_settings import knows_settings
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.leadership.candidates import is_synchronous
 

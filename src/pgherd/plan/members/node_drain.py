@@ -20,7 +20,7 @@ from pgherd.desired.replicas import replica_count
 from pgherd.facts.draining_nodes import CORDONED, taint_of
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
-from pgherd.facts.pods import Toleration
+from pgherd.facts.objects.pods import Toleration
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.plan import Blocked

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.facts.instances import WRITTEN_BY_OTHERS, Instance
-from pgherd.facts.view import fields
+from pgherd.facts.objects.view import fields
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import is_written, template_of
 from pgherd.plan.steps import PatchObject, Step

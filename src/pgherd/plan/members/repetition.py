@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.workloads import REVISION
+from pgherd.facts.objects.workloads import REVISION
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import flag_in_template, is_written
 from pgherd.plan.members.causes import creation_reason

@@ -16,8 +16,8 @@ from typing import Any
 
 from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.facts.instances import Instance
-from pgherd.facts.pods import Pod
-from pgherd.facts.resizes import ResizeRequest, resize_request
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.records.resizes import ResizeRequest, resize_request
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.amounts import HALVES, amounts_of, desired_amounts, differing, obstacle, resized_from
 from pgherd.plan.comparison.template import is_written, template_of

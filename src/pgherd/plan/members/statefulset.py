@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from pgherd.facts.workloads import StatefulSet
+from pgherd.facts.objects.workloads import StatefulSet
 from pgherd.plan.apply import difference, is_foreign, refuse_other_program, taking_over
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference

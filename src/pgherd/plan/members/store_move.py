@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from pgherd.desired.store_situation import has_arrived, was_moved
+from pgherd.facts.objects.services import ENDPOINT_SLICE
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import StateObject
-from pgherd.facts.services import ENDPOINT_SLICE
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Delete, Step

@@ -18,11 +18,11 @@ from pgherd.desired.context import Context
 from pgherd.desired.names import secret_name
 from pgherd.desired.pods.archive_access import may_archive
 from pgherd.desired.template_check import NAME_SUFFIX, desired_check, postgres_image
-from pgherd.facts.member_settings import knows_settings
 from pgherd.facts.minor_versions import data_writer
+from pgherd.facts.objects.pods import Pod
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.pods import Pod
-from pgherd.facts.template_check import REQUIRE, SKIP, Outcome, Record, without_result
+from pgherd.facts.records.template_check import REQUIRE, SKIP, Outcome, Record, without_result
+from pgherd.facts.reports.member_settings import knows_settings
 from pgherd.facts.trials import PATIENCE
 from pgherd.facts.verdicts import Scope
 from pgherd.plan.check_steps import CheckTemplate, DeleteCheck

@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.no_data import never_started
-from pgherd.facts.view import View
+from pgherd.facts.objects.config_and_storage import PersistentVolumeClaim
+from pgherd.facts.objects.view import View
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.members.causes import NO_VOLUME

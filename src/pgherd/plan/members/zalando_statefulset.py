@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import StatefulSet
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import StatefulSet
 from pgherd.plan.apply import is_foreign
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference

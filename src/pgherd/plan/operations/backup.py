@@ -10,12 +10,12 @@ from __future__ import annotations
 from dataclasses import replace
 from datetime import timedelta
 
-from pgherd.facts.archive import Archive, archive_of
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.view import fields
+from pgherd.facts.reports.archive import Archive, archive_of
 from pgherd.facts.run_state import RunState
-from pgherd.facts.view import fields
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import RequestBackup

@@ -15,8 +15,8 @@ from datetime import datetime, timedelta
 from pgherd.api.operation import FINALIZER, KIND
 from pgherd.api.operation import Phase as OperationPhase
 from pgherd.facts.instances import Instance
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.view import View
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.objects.view import View
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import SILENT_FOR, is_silent, only_checks

@@ -12,7 +12,7 @@ from datetime import datetime
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import MemberRole
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.facts.source import SourceServer
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded

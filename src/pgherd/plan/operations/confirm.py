@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.api.operation import Phase
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.previous_copies import Rows
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.records.previous_copies import Rows
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.explain.stranded import describe_stranded
 from pgherd.plan.operations.previous_data import deletions, renunciations

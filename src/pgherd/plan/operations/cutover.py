@@ -14,8 +14,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.jobs import job_report
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
+from pgherd.facts.reports.jobs import job_report
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.explain.diagnosis import state
 from pgherd.plan.operations import evidence

@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pgherd.facts.members import DOWN_STATES
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import NoCandidate

@@ -9,7 +9,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 
 from pgherd.desired.version import raised_version
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.progress import Progress, failed, pending
 

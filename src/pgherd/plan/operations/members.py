@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.explain.diagnosis import state
 from pgherd.plan.leadership.only_standby import is_only_standby

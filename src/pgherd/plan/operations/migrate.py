@@ -9,7 +9,7 @@ from __future__ import annotations
 from datetime import timedelta
 
 from pgherd.api.operation import Phase as OperationPhase
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import is_silent, job_id, report_on, step_in
 from pgherd.plan.operations.progress import Progress, failed, pending, running

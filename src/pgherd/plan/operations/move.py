@@ -17,11 +17,11 @@ import msgspec
 from pgherd.api.manifest.volume import Volume, WalVolume
 from pgherd.api.quantity import parse
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.config_and_storage import PersistentVolumeClaim, PersistentVolumeClaimSpec
 from pgherd.facts.instances import Instance
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.config_and_storage import PersistentVolumeClaim, PersistentVolumeClaimSpec
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.volume_kinds import KINDS, VolumeKind
+from pgherd.facts.volumes.volume_kinds import KINDS, VolumeKind
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.explain import diagnosis

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.instances import Instance
+from pgherd.facts.objects.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.observed import Observed
 from pgherd.plan.leadership.only_standby import is_only_standby
 from pgherd.plan.steps import Delete, RecreatePod, Step

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
 from pgherd.api.operation import Phase
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.run_state import RunState
 from pgherd.fields.operation_kinds import Queueing
 from pgherd.fields.operation_stages import RESCUES, Stage, StageName, stage_of

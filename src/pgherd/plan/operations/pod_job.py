@@ -6,8 +6,8 @@ from datetime import datetime, timedelta
 from typing import Any, TypeVar
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.jobs import job_report
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
+from pgherd.facts.reports.jobs import job_report
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.steps import PodStep

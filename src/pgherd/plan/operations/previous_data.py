@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.previous_copies import Rows
-from pgherd.facts.upgrades import PreviousData, previous_data
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.records.previous_copies import Rows
+from pgherd.facts.reports.upgrades import PreviousData, previous_data
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import step_in
 from pgherd.plan.operations.steps import DeletePreviousData, ForOperation

@@ -11,7 +11,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pgherd.api.operation import Phase
-from pgherd.facts.operations import OperationStep
+from pgherd.facts.objects.operations import OperationStep
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.steps import Step
 

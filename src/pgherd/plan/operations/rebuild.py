@@ -12,7 +12,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.new_volumes import replace_volumes
 from pgherd.plan.operations.pod_job import is_paused

@@ -26,9 +26,9 @@ from msgspec import UNSET
 from pgherd.api.manifest.clone import LATEST
 from pgherd.facts.election import all_are_empty
 from pgherd.facts.instances import Instance
-from pgherd.facts.jobs import job_report
-from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.upgrades import previous_data
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
+from pgherd.facts.reports.jobs import job_report
+from pgherd.facts.reports.upgrades import previous_data
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.explain.diagnosis import causes_of_all

@@ -13,9 +13,9 @@ from __future__ import annotations
 from functools import partial
 
 from pgherd.facts.instances import Instance
-from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.previous_copies import Rows
-from pgherd.facts.upgrades import PreviousData, previous_data
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
+from pgherd.facts.records.previous_copies import Rows
+from pgherd.facts.reports.upgrades import PreviousData, previous_data
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.explain.diagnosis import state

@@ -9,8 +9,8 @@ from __future__ import annotations
 from pgherd.api.operation import Phase
 from pgherd.desired.databases.rotation import rotation
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret
-from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.tenants import tenant_with
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.tenants import tenant_with
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.rotation import can_rotate, controller_obstacle, draw_login, tenant_obstacle
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded

@@ -18,8 +18,8 @@ from datetime import datetime, timedelta
 import msgspec
 
 from pgherd.api.operation import KIND
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.volume_kinds import DATA
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.volumes.volume_kinds import DATA
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import only_checks
 from pgherd.plan.operations.progress import Progress, failed

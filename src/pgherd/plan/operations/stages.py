@@ -12,7 +12,7 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 
 from pgherd.api.operation import Phase
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.fields.operation_stages import Stage, stage_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations import move, upgrade

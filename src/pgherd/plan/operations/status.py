@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from pgherd.api.operation import FINALIZER, KIND, Phase
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.fields.operation_stages import stage_of
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.cancellation import lacks_finalizer

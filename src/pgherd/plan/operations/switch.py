@@ -17,7 +17,7 @@ from pgherd.api.operation import Phase
 from pgherd.desired.patroni.standby_section import SECTION
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster

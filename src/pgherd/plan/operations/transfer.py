@@ -22,9 +22,9 @@ import msgspec
 from pgherd.api import quantity
 from pgherd.api.manifest.transfer import Transfer
 from pgherd.api.operation import Phase
-from pgherd.facts.jobs import job_report
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.facts.observed import Observed
-from pgherd.facts.operations import OperationStep, PostgresOperation
+from pgherd.facts.reports.jobs import job_report
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import is_silent, step_in
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded

@@ -19,10 +19,10 @@ from pgherd.api.operation import Phase
 from pgherd.desired.declared import declared_objects
 from pgherd.desired.version import raised_version, upgrade_target
 from pgherd.facts.instances import Instance
-from pgherd.facts.jobs import runs_script
 from pgherd.facts.members import MemberRole, PatroniCluster
-from pgherd.facts.operations import OperationStep, PostgresOperation
-from pgherd.facts.template_check import Outcome
+from pgherd.facts.objects.operations import OperationStep, PostgresOperation
+from pgherd.facts.records.template_check import Outcome
+from pgherd.facts.reports.jobs import runs_script
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members

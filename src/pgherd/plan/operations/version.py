@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from pgherd.api.operation import GROUP, KIND, VERSION, Phase
 from pgherd.desired.version import may_upgrade, raised_version
-from pgherd.facts.operations import PostgresOperation
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.fields.operation_kinds import KINDS
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.confirm import EXPIRED, due_confirmations

@@ -13,8 +13,8 @@ import json
 from collections.abc import Iterator
 
 from pgherd.desired.patroni.standby_section import SECTION, WITHOUT_SOURCE
-from pgherd.facts.merge_patch import merged
 from pgherd.facts.minor_versions import data_writer, older_members
+from pgherd.facts.objects.merge_patch import merged
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.patroni_state import StateKey
 from pgherd.facts.source import SourceServer

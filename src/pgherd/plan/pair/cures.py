@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pgherd.facts.observed import Observed
 from pgherd.facts.recovery_review import review_command
-from pgherd.facts.replication_reports import replication_fault, timestamp
+from pgherd.facts.reports.replication_reports import replication_fault, timestamp
 from pgherd.facts.run_state import RunState
 from pgherd.facts.source import Alive, Follower, Silent, SourceCluster, SourceServer, Stopped
 from pgherd.facts.unknown import Unknown

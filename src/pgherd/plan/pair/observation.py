@@ -9,7 +9,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.patroni.standby_section import SECTION, standby_change
 from pgherd.facts.observed import Observed
 from pgherd.facts.recovery_review import is_reviewed
-from pgherd.facts.replication_reports import replication_report, timestamp
+from pgherd.facts.reports.replication_reports import replication_report, timestamp
 from pgherd.facts.run_state import has_members, needs_start
 from pgherd.facts.source import Server, SourceServer
 from pgherd.facts.unknown import Unknown

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.desired.patroni.standby_section import DELAY, SECTION
-from pgherd.facts.member_settings import knows_settings, present_settings, replay_stop
 from pgherd.facts.observed import Observed
+from pgherd.facts.reports.member_settings import knows_settings, present_settings, replay_stop
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait

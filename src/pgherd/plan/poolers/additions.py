@@ -7,8 +7,8 @@ other change of its pod template.
 from __future__ import annotations
 
 from pgherd.desired.poolers.auth_type import AUTH_TYPE
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import Deployment
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import Deployment
 from pgherd.plan.steps import Manifest
 
 MARK = "automountServiceAccountToken"

@@ -14,10 +14,10 @@ from collections.abc import Iterator, Mapping
 
 from pgherd.desired.poolers.deployment import READ_AT_START, desired_pooler_deployment
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import Deployment
 from pgherd.facts.poolers import LABEL
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import Deployment
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.poolers.pods import changes_template
 from pgherd.plan.steps import Manifest, PatchObject, Step

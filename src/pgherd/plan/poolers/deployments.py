@@ -20,10 +20,10 @@ from pgherd.desired.poolers.deployment import ONE_AT_A_TIME, desired_pooler
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
 from pgherd.desired.poolers.user_list import desired_version
 from pgherd.errors import Fault
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import Deployment
 from pgherd.facts.poolers import LABEL
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import Deployment
 from pgherd.plan.apply import difference, is_foreign, other_program, plan_apply
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import flag_in_template

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from pgherd.facts.fingerprint import intent
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import Deployment
+from pgherd.facts.objects.fingerprint import intent
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import Deployment
 from pgherd.plan.comparison.zalando_template import Fields, amounts, roll_reasons, unordered
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import TEMPLATE_DIGEST

@@ -21,13 +21,13 @@ from pgherd.desired.pods.containers import grace_period
 from pgherd.desired.poolers.deployment import desired_pooler_deployment
 from pgherd.desired.poolers.settings import pooler_section, poolers, runs_beside_postgresql, unknown_users
 from pgherd.desired.poolers.sizes import follows_server, pod_sizes
-from pgherd.facts.fingerprint import intent
 from pgherd.facts.members import PatroniCluster
+from pgherd.facts.objects.fingerprint import intent
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import Deployment
 from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import Gate
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import Deployment
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.poolers.additions import earlier_forms
 from pgherd.plan.poolers.annotations import has_same_logins, with_present_annotations

@@ -9,11 +9,11 @@ from pgherd.desired.names import ServiceRole, pooler_auth_secret, pooler_name
 from pgherd.desired.poolers.container import PLACES
 from pgherd.desired.poolers.settings import poolers
 from pgherd.desired.poolers.user_list import VERSION_VARIABLE
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.databases.user_lists import FILE, UserList, Version, listed_passwords
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.workloads import Deployment
 from pgherd.facts.observed import Observed
-from pgherd.facts.user_lists import FILE, UserList, Version, listed_passwords
-from pgherd.facts.view import fields
-from pgherd.facts.workloads import Deployment
 from pgherd.plan.apply import is_foreign
 from pgjobs.keys import USER_LIST_VERSION
 

@@ -28,8 +28,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum, auto
 
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.previous_copies import CopyRecord, Rows
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.records.previous_copies import CopyRecord, Rows
 from pgherd.fields.operation_stages import StageName
 
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Container, Iterator
 
 from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.observed import Observed
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.previous_copies import Rows
-from pgherd.facts.volume_kinds import KINDS
+from pgherd.facts.records.previous_copies import Rows
+from pgherd.facts.volumes.volume_kinds import KINDS
 from pgherd.plan.previous_data.decision import Deletion, Obstacle, decide, rollbacks_ahead
 from pgherd.plan.previous_data.records import PreviousCopy, previous_copies, switches
 

@@ -6,9 +6,9 @@ from collections.abc import Container, Iterator, Sequence
 
 from msgspec.structs import replace
 
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.observed import Observed
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.previous_copies import CopyRecord, Rows, annotation_of, stored_copies
+from pgherd.facts.records.previous_copies import CopyRecord, Rows, annotation_of, stored_copies
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.previous_data.records import (
     current_identifier,

@@ -28,10 +28,10 @@ from msgspec.structs import replace
 
 from pgherd.api.operation import Phase
 from pgherd.facts.instances import Instance
+from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.observed import Observed
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.previous_copies import CopyRecord, Rows, stored_copies
-from pgherd.facts.upgrades import PreviousData, previous_data
+from pgherd.facts.records.previous_copies import CopyRecord, Rows, stored_copies
+from pgherd.facts.reports.upgrades import PreviousData, previous_data
 from pgherd.fields.operation_stages import StageName
 from pgjobs.diverged import Diverged
 from pgjobs.keys import UPGRADE_SUCCEEDED_AT

@@ -9,7 +9,7 @@ from pgherd.desired.context import Credential, NextLogin
 from pgherd.desired.databases.rotation import NEXT_PASSWORD, NEXT_USERNAME
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret
 from pgherd.errors import Fault
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.observed import Observed
 from pgherd.facts.secret import Secret
 from pgherd.facts.secret_owner import claimed_by

@@ -15,7 +15,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from pgherd.desired.databases.previous_secrets import by_role, form_in_template, name_forms, name_in
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.observed import Observed
 from pgherd.facts.secret_owner import claimed_by
 from pgherd.plan.steps import Manifest

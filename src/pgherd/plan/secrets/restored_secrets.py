@@ -13,10 +13,10 @@ import re
 from collections.abc import Iterable, Iterator
 
 from pgherd.desired.databases.secrets import encoded_secret
-from pgherd.facts.config_and_storage import SecretObject
 from pgherd.facts.key import Key
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.view import View
 from pgherd.facts.secret import Secret
-from pgherd.facts.view import View
 from pgherd.plan.steps import PatchObject
 from pgjobs.admission import copied_from
 

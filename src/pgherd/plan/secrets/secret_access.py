@@ -20,10 +20,10 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import RoleSecret
 from pgherd.errors import Fault
+from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
 from pgherd.facts.secret_owner import CONSENT, SENDERS, Recipient, claimed_by, other_controller
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import APPLIED, CONTESTED_NAMESPACES, SECRET_CLUSTER, SECRET_ORIGINAL
 

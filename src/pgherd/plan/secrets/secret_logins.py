@@ -23,11 +23,11 @@ from pgherd.desired.databases.rotation import NEXT_USERNAME, Rotation, login_dat
 from pgherd.desired.databases.secrets import RoleSecret, role_secrets
 from pgherd.desired.poolers.settings import reserved
 from pgherd.errors import Fault
-from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.logins import login_role
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.verifiers import method_of
+from pgherd.facts.objects.logins import login_role
 from pgherd.facts.observed import Observed
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import method_of
 from pgherd.plan.secrets.secret_access import secret_fault
 
 _NO_ROLE = RoleFacts("", frozenset())

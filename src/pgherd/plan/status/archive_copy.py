@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from pgherd.api.conditions import Reason
 from pgherd.desired.pods.archive_environment import COPY_SUFFIX
-from pgherd.facts.archive import Archive, ArchiveCopy
 from pgherd.facts.observed import Observed
+from pgherd.facts.reports.archive import Archive, ArchiveCopy
 from pgherd.plan.plan import DerivedCondition
 from pgjobs.keys import TEMPLATE_DIGEST
 

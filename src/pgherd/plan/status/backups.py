@@ -9,14 +9,14 @@ from typing import Any
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.labels import LOGICAL_BACKUP
 from pgherd.desired.names import proof_job_name
-from pgherd.facts.archive import Archive, archive_of
-from pgherd.facts.data_volume import data_volume
 from pgherd.facts.members import PatroniCluster
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.workloads import CronJob
 from pgherd.facts.observed import Observed
-from pgherd.facts.pods import Pod
+from pgherd.facts.reports.archive import Archive, archive_of
+from pgherd.facts.reports.data_volume import data_volume
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.volume_kinds import DATA, WAL
-from pgherd.facts.workloads import CronJob
+from pgherd.facts.volumes.volume_kinds import DATA, WAL
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.status.archive_copy import with_copy
 from pgherd.plan.status.failures import REFUSED

@@ -6,8 +6,8 @@ healthy, and the data is gone once no claim is bound to any of them.
 
 from __future__ import annotations
 
+from pgherd.facts.objects.postgresql import DATA_VOLUMES
 from pgherd.facts.observed import Observed
-from pgherd.facts.postgresql import DATA_VOLUMES
 from pgherd.plan.status.facts import StatusFacts
 from pgherd.plan.volumes.last_copy import CLAIM, cure, volumes_at_risk
 from pgherd.plan.volumes.loss import GONE

@@ -19,13 +19,13 @@ from pgherd.api.types import END_OF_LIFE_VERSIONS
 from pgherd.conditions.details import DETAILS, Details, has_details
 from pgherd.errors import ManifestError, Misnamed
 from pgherd.facts.admission import is_held
-from pgherd.facts.data_volume import data_volume
 from pgherd.facts.instances import Instance
-from pgherd.facts.jobs import switches_data
 from pgherd.facts.members import MemberRole, PatroniCluster
+from pgherd.facts.objects.postgresql import DATA_VOLUMES, ROLLED_OUT
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.postgresql import DATA_VOLUMES, ROLLED_OUT
-from pgherd.facts.read_only import defaults_to_read_only
+from pgherd.facts.reports.data_volume import data_volume
+from pgherd.facts.reports.jobs import switches_data
+from pgherd.facts.reports.read_only import defaults_to_read_only
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep

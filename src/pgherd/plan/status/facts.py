@@ -9,8 +9,8 @@ from typing import Any
 from pgherd.api.conditions import ClusterStatus, ConditionType
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
+from pgherd.facts.objects.postgresql import ROLLED_OUT
 from pgherd.facts.observed import Observed
-from pgherd.facts.postgresql import ROLLED_OUT
 from pgherd.facts.verdicts import Verdicts
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Step

@@ -17,10 +17,10 @@ from pgherd.desired.patroni.current_parameters import current_parameters, local_
 from pgherd.desired.patroni.current_rules import present_replacement
 from pgherd.desired.patroni.dynamic_configuration import managed_keys, same_value, undeclared_keys
 from pgherd.desired.patroni.spilo_configuration import bootstrap_parameters, spilo_configuration
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.inspection import inspection
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
+from pgherd.facts.reports.inspection import inspection
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.comparison.managed_keys import dropped_keys
 from pgherd.plan.databases.differences import catalog_differences

@@ -7,8 +7,8 @@ from typing import Any
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
+from pgherd.facts.databases.replication import DATABASES_SHOWN, JOB_SWITCHES, DisabledSubscription, Replication
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.replication import DATABASES_SHOWN, JOB_SWITCHES, DisabledSubscription, Replication
 from pgherd.plan.plan import DerivedCondition
 from pgjobs.keys import CLONE_UNTIL
 from pgjobs.remote_access import CLEAR_PASSWORDS, DisabledAccess

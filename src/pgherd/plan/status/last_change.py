@@ -16,7 +16,7 @@ import msgspec
 from pgherd.api.base import ApiModel
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.conditions.problems import meaning_of
-from pgherd.facts.view import fields
+from pgherd.facts.objects.view import fields
 from pgherd.plan.status.facts import StatusFacts
 
 LAST_CHANGE = "lastChange"

@@ -8,10 +8,10 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.pods.archive_access import may_archive
 from pgherd.errors import Fault, ManifestError
-from pgherd.facts.archive import archive_of
 from pgherd.facts.deletion_protection import FIELD, is_protected
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
+from pgherd.facts.reports.archive import archive_of
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.status.facts import StatusFacts

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pgherd.facts.instances import Instance
+from pgherd.facts.objects.services import Endpoints, Service
 from pgherd.facts.observed import Observed
-from pgherd.facts.services import Endpoints, Service
 from pgherd.plan.leadership.stale_primaries import PRIMARY
 
 

@@ -8,7 +8,7 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.errors import Fault
 from pgherd.facts.observed import Observed
-from pgherd.facts.previous_copies import Rows
+from pgherd.facts.records.previous_copies import Rows
 from pgherd.facts.recovery_review import is_reviewed, recovery_reports, review_command
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.previous_data.guard import release_command

@@ -9,9 +9,9 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.conditions.details import Details
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
+from pgherd.facts.objects.services import Service
 from pgherd.facts.observed import Observed
 from pgherd.facts.reads import LAGGING, SERVING
-from pgherd.facts.services import Service
 from pgherd.plan.plan import DerivedCondition
 from pgjobs.keys import READS
 

@@ -12,7 +12,7 @@ from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole
 from pgherd.facts.recovery_review import review_command
-from pgherd.facts.replication_reports import replication_fault, replication_report, timestamp
+from pgherd.facts.reports.replication_reports import replication_fault, replication_report, timestamp
 from pgherd.plan.explain.replication_faults import explain
 from pgherd.plan.pair.observation import has_second_writer, source_name
 from pgherd.plan.plan import DerivedCondition

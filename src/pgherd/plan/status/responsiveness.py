@@ -6,11 +6,11 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from pgherd.api.conditions import ConditionType, Reason
-from pgherd.facts.inspection import inspection
 from pgherd.facts.instances import Instance
 from pgherd.facts.memory_kills import recent_memory_kills
 from pgherd.facts.observed import Observed
-from pgherd.facts.slowness import slowness
+from pgherd.facts.reports.inspection import inspection
+from pgherd.facts.reports.slowness import slowness
 from pgherd.plan.plan import DerivedCondition
 from pgjobs.inspection import NO_REPORT
 

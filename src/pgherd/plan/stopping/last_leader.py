@@ -21,10 +21,10 @@ from dataclasses import replace
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.facts.election import is_unproven
 from pgherd.facts.instances import Instance
-from pgherd.facts.member_volumes import Mark, MemberVolumes, mark_changes
 from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
+from pgherd.facts.volumes.member_volumes import Mark, MemberVolumes, mark_changes
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import obstacle_to_lead
 from pgherd.plan.leadership.handover import hand_over, unfit

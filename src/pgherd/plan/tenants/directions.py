@@ -6,7 +6,7 @@ The operator never moves a Secret to another cluster by itself. Each object's ow
 from __future__ import annotations
 
 from pgherd.desired.tenants.pair import Lineage, Pair, Past
-from pgherd.facts.tenants import Answer, DatabaseRequest, TenantReason
+from pgherd.facts.objects.tenants import Answer, DatabaseRequest, TenantReason
 
 
 def with_directions(answer: Answer, request: DatabaseRequest, pair: Pair) -> Answer:

@@ -22,9 +22,9 @@ from enum import IntEnum
 
 from pgherd.desired.tenants.offer import Offer
 from pgherd.desired.tenants.pair import Pair
+from pgherd.facts.databases.ownership import TenantRecord
 from pgherd.facts.key import Key
-from pgherd.facts.ownership import TenantRecord
-from pgherd.facts.tenants import DatabaseRequest
+from pgherd.facts.objects.tenants import DatabaseRequest
 from pgherd.facts.unknown import Unknown
 
 

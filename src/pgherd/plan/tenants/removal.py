@@ -17,10 +17,10 @@ from collections.abc import Iterable, Iterator
 from pgherd.desired.databases.removal import DISABLE, DROP
 from pgherd.desired.tenants.offer import Offer
 from pgherd.desired.tenants.pair import Pair, Past
+from pgherd.facts.databases.ownership import Ownership, TenantRecord
+from pgherd.facts.databases.tenant_facts import RecordedObjects
 from pgherd.facts.key import Key
-from pgherd.facts.ownership import Ownership, TenantRecord
-from pgherd.facts.tenant_facts import RecordedObjects
-from pgherd.facts.tenants import DatabaseRequest, ListedTenant, TenantState
+from pgherd.facts.objects.tenants import DatabaseRequest, ListedTenant, TenantState
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.access_steps import CloseDatabase, DropDatabase
 from pgherd.plan.databases.sql_steps import AlterRole, DropRole, SqlStep

@@ -20,13 +20,13 @@ from pgherd.desired.tenants.hand_over import remaining_ties
 from pgherd.desired.tenants.secret import belongs_to, secret_data, secret_metadata
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import Fault
-from pgherd.facts.catalogs import INVALID_DATABASE, SEARCH_PATH, Catalogs, path_text, setting_values
-from pgherd.facts.config_and_storage import SecretObject
-from pgherd.facts.contents import Contents
-from pgherd.facts.ownership import OwnedDatabase, OwnedRole, Ownership
+from pgherd.facts.databases.catalogs import INVALID_DATABASE, SEARCH_PATH, Catalogs, path_text, setting_values
+from pgherd.facts.databases.contents import Contents
+from pgherd.facts.databases.ownership import OwnedDatabase, OwnedRole, Ownership
+from pgherd.facts.databases.tenant_facts import TenantFacts, TenantSecrets
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.tenants import Answer, TenantReason
 from pgherd.facts.secret import Secret
-from pgherd.facts.tenant_facts import TenantFacts, TenantSecrets
-from pgherd.facts.tenants import Answer, TenantReason
 from pgherd.plan.databases.extensions import extension_changes
 from pgherd.plan.databases.pooler_lookup import lookup_changes
 from pgherd.plan.databases.schema_steps import CreateExtension

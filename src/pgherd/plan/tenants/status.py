@@ -11,7 +11,7 @@ from datetime import datetime, timedelta
 from msgspec.structs import replace
 
 from pgherd.desired.tenants.tenant import Tenant
-from pgherd.facts.tenants import Answer, DatabaseRequest, RequestStatus, TenantReason, TimedCondition
+from pgherd.facts.objects.tenants import Answer, DatabaseRequest, RequestStatus, TenantReason, TimedCondition
 
 READY, RECONCILING, STALLED = "Ready", "Reconciling", "Stalled"
 PATIENCE = timedelta(minutes=1)

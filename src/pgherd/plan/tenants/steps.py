@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from pgherd.facts.catalogs import DatabaseLocale
-from pgherd.facts.ownership import OwnedRole
+from pgherd.facts.databases.catalogs import DatabaseLocale
+from pgherd.facts.databases.ownership import OwnedRole
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.steps import Delete, Manifest
 

@@ -8,9 +8,9 @@ from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.databases.removal import DROP
 from pgherd.errors import Fault
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.objects.tenants import listed_tenants
 from pgherd.facts.observed import Observed
-from pgherd.facts.tenants import listed_tenants
 
 DESTROYS_TENANT = "DestroysTenant"
 _SHOWN = 5

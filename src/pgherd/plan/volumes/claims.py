@@ -12,8 +12,8 @@ import math
 from collections.abc import Iterator
 
 from pgherd.api.quantity import parse
-from pgherd.facts.config_and_storage import PersistentVolumeClaim
-from pgherd.facts.volume_kinds import DATA, VolumeKind
+from pgherd.facts.objects.config_and_storage import PersistentVolumeClaim
+from pgherd.facts.volumes.volume_kinds import DATA, VolumeKind
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import PatchObject, Step

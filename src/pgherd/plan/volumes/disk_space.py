@@ -10,10 +10,10 @@ from collections.abc import Iterator, Sequence
 
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.quantity import parse
-from pgherd.facts.data_volume import DataVolume, data_volume, volume_that_stops
 from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
-from pgherd.facts.volume_kinds import DATA, KINDS, WAL, VolumeKind
+from pgherd.facts.reports.data_volume import DataVolume, data_volume, volume_that_stops
+from pgherd.facts.volumes.volume_kinds import DATA, KINDS, WAL, VolumeKind
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.volumes.growth import FILLED, LARGER
 

@@ -15,9 +15,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from pgherd.api.quantity import parse
-from pgherd.facts.data_volume import data_volume, volume_that_stops
 from pgherd.facts.instances import Instance
-from pgherd.facts.volume_kinds import DATA, VolumeKind
+from pgherd.facts.reports.data_volume import data_volume, volume_that_stops
+from pgherd.facts.volumes.volume_kinds import DATA, VolumeKind
 from pgherd.plan.cluster import Cluster
 
 GIBIBYTE = 2**30

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pgherd.facts.inheritance import Inheritance
+from pgherd.facts.records.inheritance import Inheritance
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.keys import INHERITANCE

@@ -21,7 +21,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.volume_kinds import DATA, KINDS, VolumeKind
+from pgherd.facts.volumes.volume_kinds import DATA, KINDS, VolumeKind
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgjobs.keys import RELEASE_VOLUME
 

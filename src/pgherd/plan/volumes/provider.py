@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from pgherd.facts.capacities import claim_sizes
-from pgherd.facts.volume_kinds import DATA, VolumeKind
+from pgherd.facts.volumes.volume_kinds import DATA, VolumeKind
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait

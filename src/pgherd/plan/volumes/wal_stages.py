@@ -19,13 +19,13 @@ from pgherd.api.manifest.volume import WalVolume
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.wal_space import wal_space_fault
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.instances import Instance
+from pgherd.facts.objects.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.observed import Observed
+from pgherd.facts.reports.wal_volume import WalSetup, template_stage, wal_report
 from pgherd.facts.run_state import has_members
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.volume_kinds import WAL
-from pgherd.facts.wal_volume import WalSetup, template_stage, wal_report
+from pgherd.facts.volumes.volume_kinds import WAL
 from pgherd.plan.leadership.candidates import NoCandidate
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.volumes.last_copy import CLAIM

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from pgherd.desired.context import Context
-from pgherd.facts.wal_volume import WalSetup, wal_report
+from pgherd.facts.reports.wal_volume import WalSetup, wal_report
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back

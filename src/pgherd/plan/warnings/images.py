@@ -13,10 +13,10 @@ from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.poolers.settings import pooler_section
 from pgherd.errors import Fault
 from pgherd.facts import verdicts
-from pgherd.facts.member_settings import knows_settings, lacks_pam
 from pgherd.facts.minor_versions import data_writer, older_members
 from pgherd.facts.observed import Observed
-from pgherd.facts.template_check import REQUIRE, SKIP, Outcome
+from pgherd.facts.records.template_check import REQUIRE, SKIP, Outcome
+from pgherd.facts.reports.member_settings import knows_settings, lacks_pam
 from pgherd.plan.explain.upkeep import upkeep_warnings
 from pgjobs.access_rules import FIELD, without_pam
 from pgjobs.keys import CHECK_OVERRIDE, MISSING_FILES

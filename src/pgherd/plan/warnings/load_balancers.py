@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.errors import Fault
+from pgherd.facts.objects.services import Service
 from pgherd.facts.observed import Observed
-from pgherd.facts.services import Service
 from pgjobs.keys import ADDITIONAL_SERVICE
 
 

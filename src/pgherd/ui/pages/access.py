@@ -6,7 +6,7 @@ import logging
 
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import NotFound, PgherdError
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.kube.resources import SECRETS
 from pgherd.ui.access_table import Access, access, command, proposed_login, recommended, settings
 from pgherd.ui.page_request import Page, PageRequest

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from pgherd.client.views.figures import primary_usage
 from pgherd.facts.key import Key
-from pgherd.facts.usage import Usage
+from pgherd.facts.reports.usage import Usage
 from pgherd.kube.resources import PODS
 from pgherd.ui import fleet
 from pgherd.ui.page_request import Page, PageRequest

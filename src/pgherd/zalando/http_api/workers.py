@@ -23,7 +23,7 @@ import msgspec
 
 from pgherd.controllers.postgresql import Controller
 from pgherd.facts.key import Key
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.redaction import redacted
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Priority, Waiting

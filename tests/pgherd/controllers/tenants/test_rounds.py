@@ -13,7 +13,7 @@ import pytest
 from pgherd.api.crd import postgres_database_crd
 from pgherd.errors import NotLeading
 from pgherd.facts.key import Key
-from pgherd.facts.tenants import listed_tenants
+from pgherd.facts.objects.tenants import listed_tenants
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.controllers.tenants.shared_cluster import DEFINITIONS, KEY, OBJECTS, SharedCluster, session, wipe

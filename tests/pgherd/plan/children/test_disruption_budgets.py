@@ -15,8 +15,8 @@ from pgherd.desired.backup_proof import desired_proof_job
 from pgherd.desired.labels import base_labels
 from pgherd.desired.logical_backup import desired_backup_job
 from pgherd.desired.manifest import revealed
+from pgherd.facts.objects.workloads import LabelSelector, PodDisruptionBudget, Requirement
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.workloads import LabelSelector, PodDisruptionBudget, Requirement
 from pgherd.plan.children.disruption_budgets import KIND, PATIENCE, plan_disruption
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import Apply

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from pgherd.desired.streams.replication import PUBLISHED
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.contents import Contents, PublicationFacts
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.contents import Contents, PublicationFacts
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.apply import CHANGED, MISSING
 from pgherd.plan.planner import plan_cluster

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from pgherd.desired.network.network_policy import desired_patroni_policy
-from pgherd.facts.services import NamespacePolicies, NetworkPolicy
+from pgherd.facts.objects.services import NamespacePolicies, NetworkPolicy
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.apply import MISSING
 from pgherd.plan.children.network_policy import open_port_warnings, plan_network_policy

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts import fingerprint
+from pgherd.facts.objects import fingerprint
 from pgherd.plan.apply import CHANGED, EDITED, MISSING, difference
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply, CreateSecret, Delete

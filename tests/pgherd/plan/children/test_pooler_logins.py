@@ -10,9 +10,9 @@ from msgspec import structs
 
 from pgherd.desired.databases.secrets import encoded
 from pgherd.desired.poolers.user_list import VERSION_VARIABLE
+from pgherd.facts.databases.user_lists import listed_passwords, user_list_text
 from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.secret import Secret
-from pgherd.facts.user_lists import listed_passwords, user_list_text
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.world import World
 from pgherd.plan.cluster import Cluster

@@ -10,8 +10,8 @@ import pytest
 
 from pgherd.desired.names import ServiceRole
 from pgherd.desired.poolers.deployment import desired_pooler_deployment
-from pgherd.facts.view import Condition
-from pgherd.facts.workloads import DeploymentStatus
+from pgherd.facts.objects.view import Condition
+from pgherd.facts.objects.workloads import DeploymentStatus
 from pgherd.forecast.forecast import forecast
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.planner import plan_cluster

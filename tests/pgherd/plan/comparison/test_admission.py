@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from pgherd.facts.objects.view import View, fields
 from pgherd.facts.poolers import GATE, Gate
-from pgherd.facts.view import View, fields
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster

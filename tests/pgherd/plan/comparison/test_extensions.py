@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from pgherd.facts.extensions import have_image_volumes
-from pgherd.facts.shared_objects import Node
+from pgherd.facts.objects.shared_objects import Node
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World

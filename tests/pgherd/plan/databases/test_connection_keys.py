@@ -11,7 +11,7 @@ import psycopg
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from pgherd.facts.metadata import OwnerReference
+from pgherd.facts.objects.metadata import OwnerReference
 from pgherd.facts.secret import Secret
 from pgherd.forecast.effects import take_effect
 from pgherd.forecast.forecast import until_settled

@@ -10,8 +10,8 @@ from pgherd.desired.databases.databases import DesiredDatabase, DesiredDatabases
 from pgherd.desired.databases.guests import Guests
 from pgherd.desired.databases.roles import DesiredRole, DesiredRoles, desired_roles
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import Catalogs, DatabaseFacts, RoleFacts
-from pgherd.facts.inheritance import EarlierDefault, Inheritance
+from pgherd.facts.databases.catalogs import Catalogs, DatabaseFacts, RoleFacts
+from pgherd.facts.records.inheritance import EarlierDefault, Inheritance
 from pgherd.facts.secret import Secret
 from pgherd.plan.databases.access_steps import AdmitToPublicSchema
 from pgherd.plan.databases.databases import database_changes

@@ -10,7 +10,7 @@ from hashlib import sha256
 import pytest
 
 from pgherd.errors import ManifestError
-from pgherd.facts.declared import Declared, Grant
+from pgherd.facts.databases.declared import Declared, Grant
 from pgherd.plan.comparison.declared import declared, with_declared
 from pgjobs.keys import DECLARED
 from tests.pgherd.plan.worlds import LEADER, decoded, make_cluster

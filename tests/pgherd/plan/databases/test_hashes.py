@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from pgherd.desired.databases.roles import desired_roles
-from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.inheritance import NOTHING_INHERITED, Inheritance
-from pgherd.facts.verifiers import MD5, SCRAM
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.verifiers import MD5, SCRAM
+from pgherd.facts.records.inheritance import NOTHING_INHERITED, Inheritance
 from pgherd.forecast.databases import verifier
 from pgherd.plan.databases.roles import role_changes
 from pgherd.plan.databases.sql_steps import AlterRole, CreateRole

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.verifiers import Verifier
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import LoginRefused, Unknown
-from pgherd.facts.verifiers import Verifier
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster

@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts
-from pgherd.facts.logins import PendingLogin, login_role
+from pgherd.facts.databases.catalogs import Catalogs, Membership, RoleFacts
+from pgherd.facts.databases.verifiers import Verifier
+from pgherd.facts.objects.logins import PendingLogin, login_role
+from pgherd.facts.objects.teams import AdditionalTeams, Teams
 from pgherd.facts.secret import Secret
-from pgherd.facts.teams import AdditionalTeams, Teams
-from pgherd.facts.verifiers import Verifier
 from pgherd.plan.planner import plan_cluster
 from tests.pgherd.plan.worlds import LEADER, lines, make_cluster
 

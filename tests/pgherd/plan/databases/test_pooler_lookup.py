@@ -9,8 +9,8 @@ import pytest
 from pgherd.desired.databases import pooler_lookup
 from pgherd.desired.databases.pooler_lookup import DesiredLookup, desired_lookup
 from pgherd.errors import Fault
-from pgherd.facts.catalogs import Catalogs, RoleFacts
-from pgherd.facts.contents import Contents, FunctionFacts, LookupFacts
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.contents import Contents, FunctionFacts, LookupFacts
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.pooler_lookup import lookup_changes
 from pgherd.plan.databases.sql_steps import InstallLookup

@@ -7,8 +7,8 @@ from typing import Any
 
 from pgherd.desired.context import Context
 from pgherd.desired.streams.replication import desired_publications, stream_slots
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.contents import Contents, PublicationFacts
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.databases.contents import Contents, PublicationFacts
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.publications import in_time, publication_changes

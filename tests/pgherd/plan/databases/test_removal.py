@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from pgherd.desired.databases.removal import Left, left
-from pgherd.facts.catalogs import Catalogs, DatabaseFacts, RoleFacts
-from pgherd.facts.declared import Declared
+from pgherd.facts.databases.catalogs import Catalogs, DatabaseFacts, RoleFacts
+from pgherd.facts.databases.declared import Declared
 from pgherd.facts.named_objects import InfrastructureRole
+from pgherd.facts.objects.teams import Teams
 from pgherd.facts.secret import Secret
-from pgherd.facts.teams import Teams
 from pgherd.plan.comparison.declared import with_declared
 from pgherd.plan.databases.removal import plan_removal
 from pgherd.plan.steps import Step

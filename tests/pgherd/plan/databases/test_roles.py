@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 from pgherd.desired.context import Credential
 from pgherd.desired.databases.roles import DesiredRole, DesiredRoles, desired_roles, normalised_flags
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts, setting_values
+from pgherd.facts.databases.catalogs import Catalogs, Membership, RoleFacts, setting_values
+from pgherd.facts.databases.verifiers import MD5, SCRAM, Verifier
 from pgherd.facts.secret import Secret
-from pgherd.facts.verifiers import MD5, SCRAM, Verifier
 from pgherd.plan.databases.roles import role_changes
 from pgherd.plan.databases.sql_steps import (
     AlterRole,

@@ -10,11 +10,11 @@ import msgspec
 import pytest
 
 from pgherd.desired.databases.pooler_lookup import desired_lookup
-from pgherd.facts.catalogs import Catalogs, DatabaseFacts, Membership, RoleFacts
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.databases.catalogs import Catalogs, DatabaseFacts, Membership, RoleFacts
+from pgherd.facts.databases.ownership import TenantRecord
 from pgherd.facts.key import Key
-from pgherd.facts.metadata import OwnerReference
-from pgherd.facts.ownership import TenantRecord
+from pgherd.facts.objects.config_and_storage import SecretObject
+from pgherd.facts.objects.metadata import OwnerReference
 from pgherd.facts.secret import Secret
 from pgherd.forecast.databases import bootstrapped
 from pgherd.forecast.effects import take_effect

@@ -12,9 +12,9 @@ from pgherd.desired.databases.prepared import prepared_databases
 from pgherd.desired.databases.roles import DesiredRole, desired_roles
 from pgherd.desired.databases.schemas import desired_schemas
 from pgherd.desired.databases.secrets import RoleOrigin
-from pgherd.facts.catalogs import Catalogs, DatabaseFacts
-from pgherd.facts.contents import Contents
-from pgherd.facts.schemas import Creator, ExtensionFacts, Installable, SchemaFacts, Schemas
+from pgherd.facts.databases.catalogs import Catalogs, DatabaseFacts
+from pgherd.facts.databases.contents import Contents
+from pgherd.facts.databases.schemas import Creator, ExtensionFacts, Installable, SchemaFacts, Schemas
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.schemas import plan_schemas, schema_changes
 from pgherd.plan.plan import Blocked

@@ -9,7 +9,7 @@ import pytest
 
 from pgherd.api.conditions import ClusterStatus
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import describe_blocked
 from pgherd.plan.planner import plan_cluster

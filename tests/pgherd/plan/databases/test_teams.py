@@ -11,10 +11,10 @@ import pytest
 
 from pgherd.desired.databases.removal import left
 from pgherd.desired.databases.teams import Member, members_of, teams_of
-from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts
-from pgherd.facts.declared import Declared
-from pgherd.facts.metadata import Metadata
-from pgherd.facts.teams import AdditionalTeams, PostgresTeam, PostgresTeamSpec, Teams
+from pgherd.facts.databases.catalogs import Catalogs, Membership, RoleFacts
+from pgherd.facts.databases.declared import Declared
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.teams import AdditionalTeams, PostgresTeam, PostgresTeamSpec, Teams
 from pgherd.forecast.databases import bootstrapped
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World

@@ -7,7 +7,7 @@ from pgherd.api.manifest.checks import check_postgresql
 from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.client.manifests.new_manifest import Choices, new_manifest
 from pgherd.client.recovery.restore import beside
-from pgherd.facts.merge_patch import merged
+from pgherd.facts.objects.merge_patch import merged
 from pgherd.plan.steps import Impact
 from pgjobs.keys import CLONE_UNTIL
 from pgjobs.keys import PROTECTED as LABEL

@@ -8,16 +8,25 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.config_and_storage import ConfigMap
 from pgherd.facts.draining_nodes import shut_down
 from pgherd.facts.key import Key
-from pgherd.facts.metadata import Metadata
+from pgherd.facts.objects.config_and_storage import ConfigMap
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.pods import (
+    Container,
+    ContainerState,
+    ContainerStatus,
+    Pod,
+    PodSpec,
+    PodStatus,
+    Running,
+    Terminated,
+)
+from pgherd.facts.objects.shared_objects import Node, NodeSpec, Taint
+from pgherd.facts.objects.view import Condition
 from pgherd.facts.observed import Children, Observed
-from pgherd.facts.pods import Container, ContainerState, ContainerStatus, Pod, PodSpec, PodStatus, Running, Terminated
-from pgherd.facts.replica_streams import ReplicaStreams
-from pgherd.facts.shared_objects import Node, NodeSpec, Taint
+from pgherd.facts.reports.replica_streams import ReplicaStreams
 from pgherd.facts.store import Store, StoreKind
-from pgherd.facts.view import Condition
 from pgherd.observe.patroni_state import read_patroni_state
 from pgherd.observe.replica_streams import StreamEnds, published
 from pgherd.patroni.answers import member_status

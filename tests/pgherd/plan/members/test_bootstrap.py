@@ -10,8 +10,8 @@ import pytest
 
 from pgherd.controllers.events import failure_reason
 from pgherd.desired.replicas import replica_count
-from pgherd.facts.pods import ContainerState, ContainerStatus, Pod, Running, Waiting
-from pgherd.facts.workloads import REVISION
+from pgherd.facts.objects.pods import ContainerState, ContainerStatus, Pod, Running, Waiting
+from pgherd.facts.objects.workloads import REVISION
 from pgherd.plan.members.causes import pods_to_recreate
 from pgherd.plan.status.derive import StatusFacts, derive_status, same
 from tests.pgherd.plan.worlds import LEADER, One, make_cluster, plan

@@ -10,11 +10,11 @@ import msgspec
 import pytest
 
 from pgherd.errors import Fault
-from pgherd.facts.last_working import record_name
-from pgherd.facts.pods import PodStatus
+from pgherd.facts.objects.pods import PodStatus
+from pgherd.facts.objects.view import View
+from pgherd.facts.records.last_working import record_name
 from pgherd.facts.refusals import Refusals
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.view import View
 from pgherd.observe.instances import instances
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import template_of

@@ -8,9 +8,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from pgherd.facts import decoding
 from pgherd.facts.draining_nodes import draining, lost
-from pgherd.facts.shared_objects import Node
+from pgherd.facts.objects import decoding
+from pgherd.facts.objects.shared_objects import Node
 from pgherd.observe.instances import seen_on
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status.derive import StatusFacts, derive_status

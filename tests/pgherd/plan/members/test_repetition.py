@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from pgherd.facts.pods import Toleration
-from pgherd.facts.workloads import REVISION
+from pgherd.facts.objects.pods import Toleration
+from pgherd.facts.objects.workloads import REVISION
 from pgherd.forecast.forecast import until_settled
 from pgherd.forecast.world import World
 from pgherd.plan.cluster import Cluster

@@ -21,12 +21,12 @@ from pgherd.desired.patroni.spilo_configuration import failsafe_mode
 from pgherd.desired.pods.postgres_environment import postgres_environment
 from pgherd.desired.pods.statefulset import desired_statefulset
 from pgherd.desired.store import StoreChoice
-from pgherd.facts.inheritance import EarlierDefault, Inheritance
-from pgherd.facts.metadata import Metadata
-from pgherd.facts.pods import Pod
-from pgherd.facts.services import EndpointSlice
+from pgherd.facts.objects.metadata import Metadata
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.services import EndpointSlice
+from pgherd.facts.objects.view import View
+from pgherd.facts.records.inheritance import EarlierDefault, Inheritance
 from pgherd.facts.store import IN_CONFIG_MAPS, IN_ENDPOINTS, Store, StoreKind
-from pgherd.facts.view import View
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import with_digest
 from pgherd.plan.configuration_change import Disruption, consequence

@@ -13,14 +13,14 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from pgherd.facts.config_and_storage import PersistentVolumeClaim
 from pgherd.facts.key import Key
-from pgherd.facts.member_volumes import MemberVolumes
+from pgherd.facts.objects.config_and_storage import PersistentVolumeClaim
+from pgherd.facts.objects.workloads import StatefulSet
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.facts.patroni_state import LeaderPosition
 from pgherd.facts.run_state import RunState, run_state
 from pgherd.facts.source import Alive, Follower, Server, Silent, Source, SourceCluster, SourceServer
-from pgherd.facts.workloads import StatefulSet
+from pgherd.facts.volumes.member_volumes import MemberVolumes
 from pgherd.plan.pair.right_to_write import Action, Own, decide, is_undecided, may_start
 from pgjobs.keys import STARTING
 from pgjobs.writer import SILENCE, End, Position, Record, Successor, may_promote, may_rewind

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from pgherd.facts.catalogs import Catalogs, DatabaseFacts
+from pgherd.facts.databases.catalogs import Catalogs, DatabaseFacts
 from pgherd.facts.poolers import GATE, Gate
 from pgherd.plan.poolers.warnings import pooler_warnings
 from tests.pgherd.plan.worlds import LEADER, make_cluster, seeing

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from pgherd.facts.operations import PostgresOperation
-from pgherd.facts.previous_copies import CopyRecord, Rows
+from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.records.previous_copies import CopyRecord, Rows
 from pgherd.plan.previous_data.decision import Cause, Deletion, Obstacle, decide
 from tests.pgherd.plan.worlds import NOW, decoded
 from tests.support.kube.operation_objects import operation

@@ -9,7 +9,7 @@ import pytest
 
 from pgherd.desired.databases.contents import desired_contents
 from pgherd.desired.databases.secrets import encoded
-from pgherd.facts.catalogs import Catalogs, Membership, RoleFacts
+from pgherd.facts.databases.catalogs import Catalogs, Membership, RoleFacts
 from pgherd.plan.cluster import Cluster
 from pgjobs.keys import SECRET_CLUSTER
 from tests.pgherd.plan.credential_secrets import ACROSS, secret

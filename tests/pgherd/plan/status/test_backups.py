@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from pgherd.facts.decoding import decode
-from pgherd.facts.pods import Pod
+from pgherd.facts.objects.decoding import decode
+from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.workloads import CronJob
 from pgherd.facts.unknown import Unknown
-from pgherd.facts.workloads import CronJob
 from pgherd.plan.status.derive import derive_status
 from tests.pgherd.plan.statuses import NOW, THEN, account, conditions, told
 from tests.pgherd.plan.worlds import (

@@ -10,7 +10,7 @@ import pytest
 
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.errors import Fault, ManifestError
-from pgherd.facts.catalogs import Catalogs
+from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.plan import Plan
 from pgherd.plan.status.derive import StatusFacts, derive_status, same

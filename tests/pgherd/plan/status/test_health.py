@@ -10,8 +10,8 @@ import msgspec
 import pytest
 
 from pgherd.errors import Fault, ManifestError
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.postgresql import PostgresqlResource
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.status.derive import StatusFacts, derive_status
 from tests.pgherd.plan.statuses import CHANGE, NOW, account, told

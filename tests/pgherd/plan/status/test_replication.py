@@ -10,7 +10,7 @@ import pytest
 
 from pgherd.client.views.standby_data import describe_data
 from pgherd.facts.members import PatroniCluster
-from pgherd.facts.replication_reports import shown_lag
+from pgherd.facts.reports.replication_reports import shown_lag
 from pgherd.patroni.answers import cluster_view
 from pgherd.plan.leadership.candidates import Candidate, choose_candidate
 from pgherd.plan.plan import Plan

@@ -14,9 +14,9 @@ from pgherd.desired.network.network_policy import desired_network_policy
 from pgherd.desired.tenants.admission import admit
 from pgherd.desired.tenants.checks import consent_faults
 from pgherd.desired.tenants.offer import offer_of
+from pgherd.facts.databases.ownership import OwnedDatabase, OwnedRole, Ownership, RoleGrant, TenantRecord
 from pgherd.facts.key import Key
-from pgherd.facts.ownership import OwnedDatabase, OwnedRole, Ownership, RoleGrant, TenantRecord
-from pgherd.facts.tenants import Answer, DatabaseRequest, TenantReason
+from pgherd.facts.objects.tenants import Answer, DatabaseRequest, TenantReason
 from pgherd.plan.tenants.status import request_status
 from tests.pgherd.plan.demo_context import context
 from tests.support.kube.argo_cd import assess

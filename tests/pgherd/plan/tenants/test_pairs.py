@@ -13,11 +13,11 @@ from pgherd.api.manifest.tenants import Tenants
 from pgherd.desired.tenants.admission import admit
 from pgherd.desired.tenants.offer import Offer, offer_of
 from pgherd.desired.tenants.pair import Lineage, Pair, Past, lineage_of
+from pgherd.facts.databases.ownership import OwnedDatabase, OwnedRole, Ownership, TenantRecord
+from pgherd.facts.databases.tenant_facts import RecordedObjects
 from pgherd.facts.key import Key
-from pgherd.facts.ownership import OwnedDatabase, OwnedRole, Ownership, TenantRecord
+from pgherd.facts.objects.tenants import Answer, DatabaseRequest, ListedTenant, TenantReason
 from pgherd.facts.source import SourceCluster
-from pgherd.facts.tenant_facts import RecordedObjects
-from pgherd.facts.tenants import Answer, DatabaseRequest, ListedTenant, TenantReason
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.tenants.directions import with_directions
 from pgherd.plan.tenants.removal import held_records, list_tenants

@@ -24,8 +24,8 @@ from pgherd.desired.databases.contents import desired_contents
 from pgherd.desired.databases.removal import left
 from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.databases.secrets import encoded
-from pgherd.facts.catalogs import Catalogs
-from pgherd.facts.config_and_storage import SecretObject
+from pgherd.facts.databases.catalogs import Catalogs
+from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.forecast.effects import take_effects
 from pgherd.forecast.world import PASS, STAND_IN, World
 from pgherd.observe.passwords import PasswordChecks

@@ -14,8 +14,8 @@ import pytest
 from pgherd.act.access import run_access_step
 from pgherd.act.tenants import run_tenant_step
 from pgherd.errors import DatabaseError
+from pgherd.facts.databases.ownership import TenantRecord
 from pgherd.facts.key import Key
-from pgherd.facts.ownership import TenantRecord
 from pgherd.kube.client import Kube
 from pgherd.plan.databases.access_steps import OpenDatabase
 from pgherd.plan.tenants.steps import OpenPrivately

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pgherd.act.earlier_pods import AS_POSTGRES, BACK_UP
-from pgherd.facts.volume_layout import VolumeLayout
+from pgherd.facts.volumes.volume_layout import VolumeLayout
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import eventually, platform

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pgherd.facts.template_check import SKIP
+from pgherd.facts.records.template_check import SKIP
 from pgjobs.keys import CHECK_OVERRIDE, ROLLOUT_SLOT
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually, platform

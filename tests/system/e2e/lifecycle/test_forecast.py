@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 import yaml
 
-from pgherd.facts.template_check import SKIP
+from pgherd.facts.records.template_check import SKIP
 from pgjobs.keys import CHECK_OVERRIDE
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.comparison import ForecastStep, apply, compared

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from pgherd.api.operation import GROUP, KIND, VERSION
-from pgherd.facts.last_working import record_name
-from pgherd.facts.template_check import SKIP
+from pgherd.facts.records.last_working import record_name
+from pgherd.facts.records.template_check import SKIP
 from pgjobs.keys import CHECK_OVERRIDE
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.localkube_platform import IMAGE

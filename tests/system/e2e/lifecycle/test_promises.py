@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from pgherd.facts.upgrades import read_previous_data
+from pgherd.facts.reports.upgrades import read_previous_data
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import platform
 from tests.support.platform.platforms import Platform, eventually

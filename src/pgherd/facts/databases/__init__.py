@@ -1,0 +1,1 @@
+"""Roles, databases and their contents, as PostgreSQL's catalogs show them."""

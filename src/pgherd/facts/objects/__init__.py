@@ -1,0 +1,1 @@
+"""Views of Kubernetes objects, and how two versions of one are compared."""

@@ -1,0 +1,1 @@
+"""What the operator has stored on objects, so that it outlives a pass."""

@@ -1,0 +1,1 @@
+"""The volumes of members: their kinds, claims and paths."""
