@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import ast
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
 ROOT = Path(__file__).parents[1]
+MOST_MODULES = 40
+CROWDED = {"pgherd/kube": 43, "pgherd_instance/patroni/features": 44, "pgherd_instance/postgres": 42}
+"""The folders that have more modules. These counts may only fall."""
 OTHER_FOLDERS = {"support", "system", "docs", "hack"}
 
 
@@ -37,3 +41,10 @@ def test_each_form_of_import_is_noticed(line: str) -> None:
 def test_each_top_folder_is_named_after_a_package() -> None:
     tops = {path.relative_to(ROOT).parts[1] for path in ROOT.glob("tests/*/**/*.py")}
     assert tops - OTHER_FOLDERS <= {init.parent.name for init in ROOT.glob("src/*/__init__.py")}
+
+
+def test_no_folder_is_crowded() -> None:
+    """To fix: group its files by subject, or merge a small one into its only importer."""
+    modules = (path for path in ROOT.glob("src/**/*.py") if path.name != "__init__.py")
+    counts = Counter(str(path.parent.relative_to(ROOT / "src")) for path in modules)
+    assert {folder: count for folder, count in counts.items() if count > CROWDED.get(folder, MOST_MODULES)} == {}

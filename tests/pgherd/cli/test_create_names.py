@@ -2,7 +2,7 @@
 
 import pytest
 
-from pgherd.cli import create
+from pgherd.cli.changes import create
 from pgherd.client.manifests.new_manifest import Choices
 from pgherd.errors import ManifestError
 

@@ -10,11 +10,11 @@ import yaml
 from typer.testing import CliRunner
 
 from pgherd import __version__
-from pgherd.cli import short_status
 from pgherd.cli.application import app, without_synonyms
+from pgherd.cli.changes.plan import _manifests
 from pgherd.cli.extras import install_command
+from pgherd.cli.inspection import short_status
 from pgherd.cli.invocation import way_to_a_cluster
-from pgherd.cli.plan import _manifests
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT, Server

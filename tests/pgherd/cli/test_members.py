@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.cli.logs import choose
+from pgherd.cli.inspection.logs import choose
 from pgherd.client.session import Session
 from pgherd.client.views.members import NO_MEMBERS, read_members, readable
 from pgherd.client.views.overview import fullest

@@ -10,8 +10,8 @@ import yaml
 
 from localkube.cluster import Cluster
 from localkube.faults import Faults
+from pgherd.cli.changes.plan import PlanOptions, show
 from pgherd.cli.output import Format
-from pgherd.cli.plan import PlanOptions, show
 from pgherd.kube.resources import OPERATOR_CONFIGURATIONS, POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT, Server
 

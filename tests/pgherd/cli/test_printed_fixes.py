@@ -11,10 +11,11 @@ from typing import Any
 import pytest
 import yaml
 
-from pgherd.cli import password, set_fields
+from pgherd.cli import password
+from pgherd.cli.actions.operations import OperationRequest, ask
+from pgherd.cli.changes import set_fields
 from pgherd.cli.connect.one_string import Choice, show_one
 from pgherd.cli.connect.route import ConnectOptions
-from pgherd.cli.operations import OperationRequest, ask
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import (
     NAMESPACES,

@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from localkube.cluster import Cluster
-from pgherd.cli.promote import exchange
-from pgherd.cli.set_fields import ChangeOptions, change, sleep
+from pgherd.cli.actions.promote import exchange
+from pgherd.cli.changes.set_fields import ChangeOptions, change, sleep
 from pgherd.client.manifests.apply import change as send
 from pgherd.errors import Conflict, PgherdError
 from pgherd.kube.call import Call

@@ -9,7 +9,7 @@ import pytest
 
 from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.certificates import make_pair, server_extensions
-from pgherd.cli.promote import changed_parameters
+from pgherd.cli.actions.promote import changed_parameters
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import validate_object
 from pgherd.errors import ManifestError

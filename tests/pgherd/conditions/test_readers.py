@@ -2,7 +2,7 @@
 
 import pytest
 
-from pgherd.cli import get, short_status
+from pgherd.cli.inspection import get, short_status
 from pgherd.conditions.table import CONDITIONS, Severity
 from pgherd.controllers import report
 from pgherd.ui import fleet

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from pgherd.api.crd import postgres_operation_crd
+from pgherd.cli.actions.upgrade import Target, upgrade_logically
 from pgherd.cli.invocation import Invocation
-from pgherd.cli.upgrade import Target, upgrade_logically
 from pgherd.client.operations import requests
 from pgherd.kube.resources import POSTGRES_OPERATIONS
 from pgherd.observe.observer import Observer

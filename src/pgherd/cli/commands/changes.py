@@ -32,7 +32,7 @@ def create(  # noqa: PLR0913 - the parameters of a command are its options
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only print the manifest. Works offline.")] = False,
 ) -> None:
     """Create a cluster with the recommended settings, or print its manifest."""
-    from pgherd.cli import create as create_
+    from pgherd.cli.changes import create as create_
     from pgherd.client.manifests.assignments import patch_of
     from pgherd.client.manifests.new_manifest import extension_names
 
@@ -76,21 +76,21 @@ def scale(
 
 def hibernate(context: typer.Context, name: Name, yes: Yes = False, dry_run: DryRun = False) -> None:
     """Stop all pods of a cluster. Volumes, Secrets and the archive are kept."""
-    from pgherd.cli import set_fields as set_fields_
+    from pgherd.cli.changes import set_fields as set_fields_
 
     run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=True))
 
 
 def wake(context: typer.Context, name: Name, yes: Yes = False, dry_run: DryRun = False) -> None:
     """Start a hibernated cluster."""
-    from pgherd.cli import set_fields as set_fields_
+    from pgherd.cli.changes import set_fields as set_fields_
 
     run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=False))
 
 
 def change(context: typer.Context, name: str, patch: dict[str, Any], *, yes: bool, dry_run: bool) -> None:
     """Preview a merge patch, ask for confirmation, and send it."""
-    from pgherd.cli import set_fields as set_fields_
+    from pgherd.cli.changes import set_fields as set_fields_
 
     run(set_fields_.change(invocation_of(context), name, patch, set_fields_.ChangeOptions(yes, dry_run)))
 

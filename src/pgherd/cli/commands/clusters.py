@@ -35,14 +35,14 @@ def get(
     ] = False,
 ) -> None:
     """List clusters."""
-    from pgherd.cli import get as get_
+    from pgherd.cli.inspection import get as get_
 
     run(get_.show(invocation_of(context), names or [], everywhere, output))
 
 
 def status(context: typer.Context, name: OptionalName = THE_ONLY_ONE, output: Output = Format.TABLE) -> None:
     """Show a cluster's conditions, members, addresses and recent events."""
-    from pgherd.cli import status as status_
+    from pgherd.cli.inspection import status as status_
 
     run(status_.show(invocation_of(context), name, output))
 
@@ -61,7 +61,7 @@ def apply(  # noqa: PLR0913 - the parameters of a command are its options
     now: Now = False,
 ) -> None:
     """Validate, preview and apply manifests."""
-    from pgherd.cli import apply as apply_
+    from pgherd.cli.changes import apply as apply_
 
     options = apply_.ApplyOptions(force_conflicts, dry_run, anyway, yes, now)
     run(apply_.apply(invocation_of(context), files, options))
@@ -74,7 +74,7 @@ def run_now(
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Preview the steps and change nothing.")] = False,
 ) -> None:
     """Run pending changes now, without waiting for a maintenance window or for approval."""
-    from pgherd.cli import now as now_
+    from pgherd.cli.changes import now as now_
 
     run(now_.run_pending(invocation_of(context), name, yes=yes, dry_run=dry_run))
 
@@ -109,7 +109,7 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
     raw: Annotated[bool, typer.Option("--raw", help="Include routine lines. For one member, keep the JSON.")] = False,
 ) -> None:
     """Print the log of one member, or of all members."""
-    from pgherd.cli import logs as logs_
+    from pgherd.cli.inspection import logs as logs_
     from pgherd.client.views.members import CONTAINER
     from pgherd.kube.client import LogOptions
 
@@ -196,7 +196,7 @@ def report(
     file: Annotated[str, typer.Option("--file", help="Output file. Default: NAME-TIME.tar.gz.")] = "",
 ) -> None:
     """Write a support bundle with objects, status and logs. Secrets are removed."""
-    from pgherd.cli import report as report_
+    from pgherd.cli.inspection import report as report_
 
     run(report_.report(invocation_of(context), name, file))
 
@@ -252,18 +252,18 @@ def plan(  # noqa: PLR0913 - the parameters of a command are its options
     Nothing is changed. With -f, the exit code is 2 if there are steps and 1 if the manifest would be rejected.
     """
     if config:
-        from pgherd.cli import plan_config
+        from pgherd.cli.changes import plan_config
 
         change = plan_config.ConfigurationChange(config, against, files or (), name, configuration)
         run(plan_config.show(invocation_of(context), change, output, reasons=reasons))
         return
-    from pgherd.cli import plan as plan_
+    from pgherd.cli.changes import plan as plan_
 
     options = plan_.PlanOptions(reasons, output, configuration, now)
     if everywhere and files:
         raise typer.BadParameter("give either -A or -f")
     if everywhere:
-        from pgherd.cli import plan_fleet
+        from pgherd.cli.changes import plan_fleet
 
         run(plan_fleet.show(invocation_of(context), name, options))
         return
@@ -295,7 +295,7 @@ def history(
     output: Output = Format.TABLE,
 ) -> None:
     """List past changes with their reasons and write pauses."""
-    from pgherd.cli import history as history_
+    from pgherd.cli.inspection import history as history_
 
     run(history_.show(invocation_of(context), name, history_.HistoryOptions(most, output)))
 
@@ -307,7 +307,7 @@ def why(
     output: Output = Format.TABLE,
 ) -> None:
     """Explain recent changes, and why pending changes are held back."""
-    from pgherd.cli import history as history_
+    from pgherd.cli.inspection import history as history_
 
     run(history_.explain(invocation_of(context), name, at, output))
 

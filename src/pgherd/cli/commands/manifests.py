@@ -25,7 +25,7 @@ config = typer.Typer(help="Show or convert the operator's configuration.", no_ar
 
 def render(files: Files, config: Config = "", output: Output = Format.YAML) -> None:
     """Print the Kubernetes objects generated from a manifest. Works offline."""
-    from pgherd.cli import render as render_
+    from pgherd.cli.changes import render as render_
 
     render_.render(files, config, str(output))
 
@@ -37,7 +37,7 @@ def validate(
     strict: Annotated[bool, typer.Option("--strict", help="Treat warnings as errors.")] = False,
 ) -> None:
     """Validate manifests and configurations offline. Exits with 1 on errors."""
-    from pgherd.cli import validate as validate_
+    from pgherd.cli.changes import validate as validate_
 
     raise typer.Exit(validate_.validate(files, config, str(output), strict=strict))
 
@@ -50,7 +50,7 @@ def explain(
     output: Output = Format.TABLE,
 ) -> None:
     """Show the type, default and change impact of a field or option."""
-    from pgherd.cli import explain as explain_
+    from pgherd.cli.inspection import explain as explain_
 
     if cluster and config:
         raise typer.BadParameter("a cluster has its operator's configuration. Omit --config", param_hint="--cluster")
@@ -62,7 +62,7 @@ def explain(
 
 def schema(kind: Annotated[str, typer.Argument(help="A kind, such as postgresql or PostgresDatabase.")]) -> None:
     """Print the JSON Schema of a resource, for editors."""
-    from pgherd.cli import explain as explain_
+    from pgherd.cli.inspection import explain as explain_
 
     explain_.schema(kind)
 

@@ -32,7 +32,7 @@ def switchover(  # noqa: PLR0913 - the parameters of a command are its options
 ) -> None:
     """Switch over to a replica or a standby cluster without losing data."""
     if to_cluster:
-        from pgherd.cli import promote
+        from pgherd.cli.actions import promote
 
         if dry_run:
             raise typer.BadParameter("--to-cluster has no preview. Without --dry-run, it asks for confirmation")
@@ -121,7 +121,7 @@ def upgrade(  # noqa: PLR0913 - the parameters of a command are its options
     yes: Yes = False,
 ) -> None:
     """Upgrade to a new major version of PostgreSQL, or roll an upgrade back."""
-    from pgherd.cli import upgrade as upgrade_
+    from pgherd.cli.actions import upgrade as upgrade_
 
     if sum((bool(to), back, confirm)) != 1 or bool(name) == everything:
         raise typer.BadParameter("name a cluster or --all, and one of --to, --back and --confirm")
@@ -161,15 +161,15 @@ def backup(context: typer.Context, name: Name, yes: Yes = False, wait: Wait = Tr
 
 def move(context: typer.Context, name: Name, yes: Yes = False, wait: Wait = True, dry_run: DryRun = False) -> None:
     """Move all members to new volumes with the manifest's storage class and size. Can shrink volumes."""
-    from pgherd.cli import move as move_
-    from pgherd.cli import operations
+    from pgherd.cli.actions import move as move_
+    from pgherd.cli.actions import operations
 
     request = operations.OperationRequest("Move", yes=yes, wait=wait, dry_run=dry_run)
     run(move_.move(invocation_of(context), name, request))
 
 
 def _operate(context: typer.Context, name: str, action: str, **options: Any) -> None:
-    from pgherd.cli import operations
+    from pgherd.cli.actions import operations
 
     run(operations.ask(invocation_of(context), name, operations.OperationRequest(action, **options)))
 

@@ -64,7 +64,7 @@ def doctor(
     ] = False,
 ) -> None:
     """Check this machine and the Kubernetes cluster for missing requirements."""
-    from pgherd.cli import doctor as doctor_
+    from pgherd.cli.inspection import doctor as doctor_
 
     run(doctor_.show(context.obj, output, machine=machine, cluster=cluster, everywhere=everywhere))
 

@@ -23,28 +23,28 @@ def slow(
     output: Output = Format.TABLE,
 ) -> None:
     """Explain why the database is slow, and how to fix it."""
-    from pgherd.cli import slow as slow_
+    from pgherd.cli.inspection import slow as slow_
 
     run(slow_.show(invocation_of(context), name, slow_.SlowOptions(at, member, statements, output)))
 
 
 def advise(context: typer.Context, name: OptionalName = THE_ONLY_ONE, output: Output = Format.TABLE) -> None:
     """Check vacuum, transaction IDs, slots, sequences, indexes and memory. Nothing is changed."""
-    from pgherd.cli import advise as advise_
+    from pgherd.cli.inspection import advise as advise_
 
     run(advise_.show(invocation_of(context), name, output))
 
 
 def cancel(context: typer.Context, name: Name, pid: Pid, member: OnMember = "", yes: Yes = False) -> None:
     """Cancel the running statement of a session."""
-    from pgherd.cli import sessions
+    from pgherd.cli.actions import sessions
 
     run(sessions.signal(invocation_of(context), name, (member, pid), sessions.Signal.CANCEL, yes=yes))
 
 
 def terminate(context: typer.Context, name: Name, pid: Pid, member: OnMember = "", yes: Yes = False) -> None:
     """Disconnect a session and roll its transaction back."""
-    from pgherd.cli import sessions
+    from pgherd.cli.actions import sessions
 
     run(sessions.signal(invocation_of(context), name, (member, pid), sessions.Signal.TERMINATE, yes=yes))
 

@@ -55,12 +55,12 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     if diverged and not keep:
         raise typer.BadParameter("--diverged needs --confirm")
     if back:
-        from pgherd.cli import upgrade
+        from pgherd.cli.actions import upgrade
 
         run(upgrade.roll_back(invocation_of(context), name, yes=yes, dry_run=dry_run))
         return
     if keep:
-        from pgherd.cli import operations
+        from pgherd.cli.actions import operations
 
         request = operations.OperationRequest("Confirm", yes=yes, dry_run=dry_run)
         if diverged:
@@ -69,17 +69,17 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
         run(operations.ask(invocation_of(context), name, request))
         return
     if in_place:
-        from pgherd.cli import restore_in_place
+        from pgherd.cli.recovery import restore_in_place
 
         run(restore_in_place.restore(invocation_of(context), name, at, yes=yes, dry_run=dry_run, backup=backup))
         return
     if dump:
-        from pgherd.cli import restore_from_dump
+        from pgherd.cli.recovery import restore_from_dump
 
         options = restore_from_dump.DumpRestore(dump, new, yes, dry_run)
         run(restore_from_dump.restore(invocation_of(context), name, options))
         return
-    from pgherd.cli import restore as restore_
+    from pgherd.cli.recovery import restore as restore_
 
     run(restore_.restore(invocation_of(context), name, restore_.Restore(at, new, wait, yes, dry_run, backup)))
 
@@ -108,7 +108,7 @@ def clone(  # noqa: PLR0913 - the parameters of a command are its options
 
     The clone is deleted when it expires. To extend its life, pass --ttl without --at, --writable and --refresh.
     """
-    from pgherd.cli import clone as clone_
+    from pgherd.cli.recovery import clone as clone_
 
     writable = writable or refresh
     if dry_run and not at and not writable:
@@ -133,7 +133,7 @@ def recover(  # noqa: PLR0913 - the parameters of a command are its options
 
     First create the clone: pgherd clone NAME --at TIME. Existing data is never overwritten.
     """
-    from pgherd.cli import recover as recover_
+    from pgherd.cli.recovery import recover as recover_
 
     if not (table or database):
         raise typer.BadParameter("name a table with --table, or a whole database with --dbname")
@@ -150,7 +150,7 @@ def backups(
     output: Output = Format.TABLE,
 ) -> None:
     """List base backups and the time ranges that can be restored."""
-    from pgherd.cli import backups as backups_
+    from pgherd.cli.recovery import backups as backups_
 
     show = backups_.show_deleted if deleted else backups_.show
     run(show(invocation_of(context), name, output))

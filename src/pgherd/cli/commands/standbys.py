@@ -22,7 +22,7 @@ def promote(
     yes: Yes = False,
 ) -> None:
     """Promote a standby cluster once its source no longer accepts writes."""
-    from pgherd.cli import promote as promote_
+    from pgherd.cli.actions import promote as promote_
 
     run(promote_.promote(invocation_of(context), name, force=force, yes=yes))
 
@@ -35,7 +35,7 @@ def demote(
     yes: Yes = False,
 ) -> None:
     """Turn a cluster into a standby of another cluster that has all its data."""
-    from pgherd.cli import promote as promote_
+    from pgherd.cli.actions import promote as promote_
 
     run(promote_.demote(invocation_of(context), name, source, force=force, yes=yes))
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from pgherd.api.crd import crds
-from pgherd.cli.apply import ApplyOptions, apply_file
+from pgherd.cli.changes.apply import ApplyOptions, apply_file
 from pgherd.cli.local import etcd
 from pgherd.cli.local.home import ARCHIVE, LOGICAL_BACKUP, POOLER, Home, LocalSettings, image
 from pgherd.cli.local.processes import CONFIGURATION, NAMESPACE, last_line

@@ -12,6 +12,7 @@ from pathlib import Path
 import msgspec
 
 from pgherd.cli import output
+from pgherd.cli.actions.operations import TAKEN_UP_WITHIN
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.migration import neighbour
 from pgherd.cli.migration.commits.ledger import Ledger
@@ -26,7 +27,6 @@ from pgherd.cli.migration.retries import (
     stopped_repetition,
 )
 from pgherd.cli.migration.tunnel import Tool, Tunnel, open_tunnel
-from pgherd.cli.operations import TAKEN_UP_WITHIN
 from pgherd.cli.polling import cancel_at_sigterm
 from pgherd.client.author import author_of
 from pgherd.client.operations import requests

@@ -21,7 +21,6 @@ from pgdiagnosis.migration.measurements import Measurements, Record
 from pgdiagnosis.migration.verdicts import JudgedStatement, Lock, Verdict, judge_statements
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.cli import output
-from pgherd.cli.clone import NewClone, create_clone, plan_clone
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.migration.program import urls_in
 from pgherd.cli.migration.retries import never_connected
@@ -29,6 +28,7 @@ from pgherd.cli.migration.tunnel import Tool, open_tunnel
 from pgherd.cli.output import Format
 from pgherd.cli.polling import cancel_at_sigterm
 from pgherd.cli.psql import primary
+from pgherd.cli.recovery.clone import NewClone, create_clone, plan_clone
 from pgherd.client.recovery.expiry import require_temporary
 from pgherd.client.recovery.temporary_clone import is_writable
 from pgherd.client.session import Session

@@ -60,7 +60,7 @@ def delete(
 
 def list_clusters(context: typer.Context, everywhere: Everywhere = False) -> None:
     """List clusters."""
-    from pgherd.cli import get
+    from pgherd.cli.inspection import get
 
     run(get.show(invocation_of(context), [], everywhere, Format.TABLE))
 

@@ -10,12 +10,12 @@ from typing import Any
 
 from pgherd.api.quantity import parse
 from pgherd.cli import output
-from pgherd.cli.apply import ApplyOptions, apply_file
+from pgherd.cli.changes.apply import ApplyOptions, apply_file
+from pgherd.cli.changes.set_fields import ChangeOptions, change_one
 from pgherd.cli.delete import DeletionOptions
 from pgherd.cli.delete import delete as delete_cluster
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.psql import A_DAY, primary
-from pgherd.cli.set_fields import ChangeOptions, change_one
 from pgherd.client.manifests.files import postgresqls
 from pgherd.client.objects import controller_id
 from pgherd.client.operator_start import start_of_operator

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from pgherd.cli.changes.plan import PlanOptions, show_one
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import note, say
-from pgherd.cli.plan import PlanOptions, show_one
 from pgherd.client.operations.windows import open_window
 from pgherd.client.settings import UnknownSettings
 from pgherd.client.views.overview import find

@@ -10,7 +10,7 @@ import pytest
 import typer
 import yaml
 
-from pgherd.cli.create import choose, create, show
+from pgherd.cli.changes.create import choose, create, show
 from pgherd.client.manifests.apply import send
 from pgherd.client.manifests.assignments import patch_of
 from pgherd.client.manifests.line_numbers import Document

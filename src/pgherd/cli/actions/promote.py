@@ -15,11 +15,11 @@ from http import HTTPStatus
 from typing import Any
 
 from pgherd.cli import output
+from pgherd.cli.actions.operations import perform
+from pgherd.cli.actions.tenants import tell_tenants, tenant_warning
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.operations import perform
 from pgherd.cli.polling import on_interrupt, report_until
 from pgherd.cli.role_obstacle import ObstacleLimit
-from pgherd.cli.tenants import tell_tenants, tenant_warning
 from pgherd.client.cluster_pair import password_warnings
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.queries import rows

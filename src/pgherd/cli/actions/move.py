@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pgherd.api.quantity import parse
+from pgherd.cli.actions.operations import OperationRequest, ask
 from pgherd.cli.invocation import Invocation
-from pgherd.cli.operations import OperationRequest, ask
 from pgherd.cli.psql import primary
 from pgherd.client.queries import rows
 from pgherd.client.session import Session

@@ -11,11 +11,11 @@ import pytest
 import yaml
 
 from pgherd.api.windows import read_opening
-from pgherd.cli.apply import ApplyOptions, apply
-from pgherd.cli.now import run_pending
-from pgherd.cli.operations import OperationRequest, ask
+from pgherd.cli.actions.operations import OperationRequest, ask
+from pgherd.cli.changes.apply import ApplyOptions, apply
+from pgherd.cli.changes.now import run_pending
+from pgherd.cli.changes.plan import PlanOptions, preview, show
 from pgherd.cli.output import Format
-from pgherd.cli.plan import PlanOptions, preview, show
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import (

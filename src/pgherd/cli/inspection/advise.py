@@ -7,9 +7,9 @@ import msgspec
 from pgdiagnosis.catalog import TableSize
 from pgdiagnosis.units import duration, number, percent, size
 from pgherd.cli import output
+from pgherd.cli.inspection.slow import print_fix
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
-from pgherd.cli.slow import print_fix
 from pgherd.client.views.care import read_care
 
 

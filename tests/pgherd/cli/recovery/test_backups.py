@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.cli.backups import purpose_of
+from pgherd.cli.recovery.backups import purpose_of
 from pgherd.client.recovery.deleted import by_owner
 
 LATEST, EARLIER = "to restore the latest data", "to restore this earlier data, not the latest"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pgherd.cli.promote import _is_in_recovery
+from pgherd.cli.actions.promote import _is_in_recovery
 from pgherd.client.session import Session
 from pgherd.kube.resources import PODS
 from tests.pgherd.cli.servers import Server

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from pgherd.cli.tenants import tell_tenants, tenant_warning
-from pgherd.cli.validate import examine
+from pgherd.cli.actions.tenants import tell_tenants, tenant_warning
+from pgherd.cli.changes.validate import examine
 from pgherd.client.recovery.restore import beside
 from pgherd.fields.explanation import explain
 from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRESQLS

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from pgherd.cli.apply import ApplyOptions, apply, check
-from pgherd.cli.plan import PlanOptions, preview
+from pgherd.cli.changes.apply import ApplyOptions, apply, check
+from pgherd.cli.changes.plan import PlanOptions, preview
 from pgherd.client.manifests.apply import without_emptied
 from pgherd.client.manifests.line_numbers import documents
 from pgherd.errors import Fault, ManifestError, PgherdError

@@ -15,10 +15,10 @@ import msgspec
 
 from pgherd.api.operation import GROUP, KIND, VERSION
 from pgherd.cli import output
+from pgherd.cli.actions.operations import OperationRequest, ask, follow, perform
+from pgherd.cli.changes.plan import PlanOptions, show_scenario
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.operations import OperationRequest, ask, follow, perform
 from pgherd.cli.operator_delay import reporting_delays
-from pgherd.cli.plan import PlanOptions, show_scenario
 from pgherd.cli.polling import until
 from pgherd.cli.psql import primary
 from pgherd.client.manifests.edit import ManifestEdit

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from pgherd.cli import output
+from pgherd.cli.changes.plan import PlanOptions, facts_of, print_plan
 from pgherd.cli.invocation import Invocation
-from pgherd.cli.plan import PlanOptions, facts_of, print_plan
 from pgherd.client.session import Session
 from pgherd.client.views.image_change import image_change
 from pgherd.client.views.preview import Scenario, preview_cluster

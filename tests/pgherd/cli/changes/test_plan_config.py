@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 import yaml
 
+from pgherd.cli.changes.plan_config import ConfigurationChange, show
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
-from pgherd.cli.plan_config import ConfigurationChange, show
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS, POSTGRESQLS, SERVICES, STATEFUL_SETS
 from pgjobs.keys import TAKEN_OVER

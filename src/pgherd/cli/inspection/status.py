@@ -6,7 +6,8 @@ import textwrap
 from collections.abc import Mapping
 from typing import Any
 
-from pgherd.cli import output, short_status
+from pgherd.cli import output
+from pgherd.cli.inspection import short_status
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.views.members import Members, readable

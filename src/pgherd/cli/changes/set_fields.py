@@ -15,9 +15,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from pgherd.cli import output
+from pgherd.cli.changes.plan import PlanOptions, show_one
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operator_delay import reporting_delays
-from pgherd.cli.plan import PlanOptions, show_one
 from pgherd.cli.polling import LONG_PAUSE, PAUSE, on_interrupt
 from pgherd.cli.role_obstacle import ObstacleLimit, obstacle_in
 from pgherd.client.manifests.edit import ManifestEdit

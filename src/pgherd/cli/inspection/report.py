@@ -25,8 +25,8 @@ import yaml
 from pgdiagnosis.log_texts import masked_lines
 from pgherd import __version__
 from pgherd.cli import output
+from pgherd.cli.changes.plan import PlanOptions, facts_of
 from pgherd.cli.invocation import Invocation
-from pgherd.cli.plan import PlanOptions, facts_of
 from pgherd.client.objects import controller_id
 from pgherd.client.operator_start import start_of_operator
 from pgherd.client.session import Session

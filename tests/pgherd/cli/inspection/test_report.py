@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from pgherd.cli.report import report
+from pgherd.cli.inspection.report import report
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import POSTGRESQLS, SECRETS
 from tests.pgherd.cli.servers import ROOT, Server

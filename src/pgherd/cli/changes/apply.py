@@ -144,7 +144,7 @@ def _complete(session: Session, obj: Mapping[str, Any], invocation: Invocation) 
 
 async def _shown(session: Session, manifest: dict[str, Any]) -> dict[str, Any]:
     """Show the forecast and return the manifest to send. Exits if the user declines."""
-    from pgherd.cli.plan import PlanOptions, preview_one
+    from pgherd.cli.changes.plan import PlanOptions, preview_one
 
     namespace, name = manifest["metadata"]["namespace"], manifest["metadata"]["name"]
     ref = POSTGRESQLS.whole().at(namespace, name)

@@ -14,12 +14,12 @@ from pgherd.api.conditions import ConditionType
 from pgherd.api.duration import parse_duration
 from pgherd.api.manifest.clone import LATEST
 from pgherd.cli import output
-from pgherd.cli.clone_refresh import remove_for_refresh
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.cli.psql import primary
-from pgherd.cli.restore import announce_copy, report_copy
+from pgherd.cli.recovery.clone_refresh import remove_for_refresh
+from pgherd.cli.recovery.restore import announce_copy, report_copy
 from pgherd.client.manifests.apply import as_new, change, send
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.queries import rows

@@ -5,10 +5,10 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from pgherd.cli import output
+from pgherd.cli.actions.operations import perform
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.operations import perform
 from pgherd.cli.operator_delay import reporting_delays
-from pgherd.cli.restore import startable
+from pgherd.cli.recovery.restore import startable
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.recovery.archive import ArchiveContent, archive_content, locate_archive
 from pgherd.client.recovery.expiry import local_time

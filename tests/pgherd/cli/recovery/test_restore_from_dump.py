@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.cli.restore_from_dump import backup_job, restoring_job
+from pgherd.cli.recovery.restore_from_dump import backup_job, restoring_job
 from pgherd.desired.backup_proof import desired_proof_job
 from pgherd.desired.logical_backup import desired_backup_job
 from pgherd.errors import PgherdError

@@ -1,0 +1,1 @@
+"""The commands that list backups, and restore or copy data from them."""
