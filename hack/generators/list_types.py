@@ -1,4 +1,4 @@
-"""Write ``src/pgherd/facts/objects/list_types.py``: how server-side apply divides the kinds that pgherd writes into fields.
+"""Write ``facts/objects/list_types.py``: how server-side apply divides the kinds that pgherd writes into fields.
 
 The types come from the development dependency kubernetes-validate (Kubernetes' own OpenAPI documents, Apache-2.0).
 Only what differs from the plain rule (enter maps, take lists and values as a whole) is kept. Where the supported

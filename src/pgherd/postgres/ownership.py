@@ -1,4 +1,4 @@
-"""Reads who owns the roles and databases (:mod:`pgherd.facts.databases.ownership`). No tenant can lock these catalogs."""
+"""Reads who owns the roles and databases. No tenant can lock these catalogs."""
 
 from __future__ import annotations
 

@@ -43,7 +43,8 @@ def member(api: api_server.ApiServer) -> Iterator[Member]:
             wait("there is a backup", lambda: list(folder.glob("*/*_sentinel.json")), pod)
             increment = (
                 "from psycopg.conninfo import make_conninfo;"
-                "from pgarchive import archive, backup; from pgherd_instance.postgres import connection as c;"
+                "from pgarchive import archive; from pgarchive.backup import backup;"
+                "from pgherd_instance.postgres import connection as c;"
                 f"backup.back_up(archive.open_archive({{'WALG_FILE_PREFIX': '{folder}'}}), c.data(),"
                 "make_conninfo(**c.local()), backup.Policy(replication=(make_conninfo(**c.replication()[0]),)))"
             )

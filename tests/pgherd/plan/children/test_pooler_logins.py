@@ -21,7 +21,7 @@ from pgherd.plan.databases.secrets import plan_pooler_secret, plan_sidecar_users
 from pgherd.plan.plan import Blocked
 from pgherd.plan.poolers.deployments import plan_poolers
 from pgherd.plan.steps import Apply, PatchObject, Step, Wait
-from tests.pgherd.plan.poolers import POOLED
+from tests.pgherd.plan.poolers.worlds import POOLED
 from tests.pgherd.plan.worlds import LEADER, make_cluster
 
 ROLE, LIST = "pooler.acid-demo.credentials.postgresql.acid.zalan.do", "acid-demo-pooler-u"

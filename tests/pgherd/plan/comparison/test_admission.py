@@ -13,7 +13,7 @@ from pgherd.facts.poolers import GATE, Gate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
-from tests.pgherd.plan.poolers import POOLED, written
+from tests.pgherd.plan.poolers.worlds import POOLED, written
 from tests.pgherd.plan.worlds import LEADER, REPLICA, applied, checked, context, effects, lines, make_cluster, plan
 from tests.support.platform.company_admission import apply_policies, mirrored
 

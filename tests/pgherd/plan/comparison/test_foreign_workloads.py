@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.pgherd.plan.poolers import POOLED
+from tests.pgherd.plan.poolers.worlds import POOLED
 from tests.pgherd.plan.worlds import LEADER, effects, lines, plan
 
 PODS = {"template": {"spec": {"containers": [{"name": "other", "image": "other:1"}]}}}

@@ -15,7 +15,7 @@ from pgherd.forecast.world import World
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.planner import plan_cluster
 from pgjobs.keys import ROLLING_UPDATE_FLAG
-from tests.pgherd.plan.poolers import POOLED, pod
+from tests.pgherd.plan.poolers.worlds import POOLED, pod
 from tests.pgherd.plan.worlds import LEADER, MEMBERS, REPLICA, effects, lines, make_cluster, plan
 
 

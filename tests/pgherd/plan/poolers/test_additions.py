@@ -11,7 +11,7 @@ from pgherd.desired.poolers.auth_type import AUTH_TYPE
 from pgherd.desired.poolers.deployment import desired_pooler_deployment
 from pgherd.plan.poolers.deployments import plan_poolers
 from pgherd.plan.steps import Apply
-from tests.pgherd.plan.poolers import POOLED, written
+from tests.pgherd.plan.poolers.worlds import POOLED, written
 from tests.pgherd.plan.worlds import LEADER, applied, make_cluster, plan
 
 IMPORTANT = {**POOLED, "podPriorityClassName": "databases"}

@@ -11,7 +11,7 @@ from pgherd.forecast.world import World
 from pgherd.plan.plan import Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import PatchObject
-from tests.pgherd.plan.poolers import OTHERS, POOLED, pod, written
+from tests.pgherd.plan.poolers.worlds import OTHERS, POOLED, pod, written
 from tests.pgherd.plan.worlds import LEADER, make_cluster, plan
 
 

@@ -16,7 +16,7 @@ from pgherd.plan.poolers.settings import DRAIN, RELOADED, WRITABLE, ConfigurePoo
 from pgherd.plan.steps import Impact
 from pgherd_pooler.pgbouncer import CHANGEABLE
 from pgjobs.keys import RELOADED_SETTINGS, ROLLING_UPDATE_FLAG
-from tests.pgherd.plan.poolers import POOLED, pod, written
+from tests.pgherd.plan.poolers.worlds import POOLED, pod, written
 from tests.pgherd.plan.worlds import LEADER, STANDBY_LEADER, One, effects, make_cluster, plan
 
 SMALLER = {**POOLED, "connectionPooler": {"maxDBConnections": 24}}
