@@ -25,7 +25,7 @@ LEADER, REPLICA, STANDBY = (MemberRow(name=role, role=role) for role in ("leader
 )
 def test_a_synchronous_standby_is_awaited(synchronous: bool, rows: tuple[MemberRow, ...], settled: bool) -> None:
     resource = {
-        "metadata": {},
+        "metadata": {"name": "acid-demo"},
         "spec": {"numberOfInstances": len(rows), "patroni": {"synchronous_mode": synchronous}},
         "status": {"PostgresClusterStatus": "Running", "conditions": [{"type": "Ready", "status": "True"}]},
     }
@@ -37,7 +37,7 @@ def test_a_synchronous_standby_is_awaited(synchronous: bool, rows: tuple[MemberR
 def test_a_complete_database_serves_while_pgbouncer_is_downloaded(in_sync: str, serving: bool) -> None:
     conditions = [{"type": "Ready", "status": "True"}, {"type": "InSync", "status": in_sync}]
     resource = {
-        "metadata": {},
+        "metadata": {"name": "acid-demo"},
         "spec": {"numberOfInstances": 1},
         "status": {"PostgresClusterStatus": "Creating", "conditions": conditions},
     }

@@ -295,7 +295,7 @@ def test_a_backup_without_an_archive_is_refused() -> None:
 @pytest.mark.parametrize(
     ("stop", "refusal"),
     [
-        ({"hibernated": True}, "the cluster is hibernated. To fix: pgherd wake acid-demo"),
+        ({"hibernated": True, "numberOfInstances": 1}, "the cluster is hibernated. To fix: pgherd wake acid-demo"),
         ({"numberOfInstances": 0}, "the cluster is scaled to zero. To fix: pgherd scale acid-demo 1"),
     ],
 )
