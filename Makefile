@@ -5,7 +5,7 @@ PYTEST_ARGS ?=
 # Hundreds of processes import the same modules, so they must share bytecode.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: site krew help up down test test-system test-long test-crash test-console test-forecast test-attacks test-archive test-upgrade soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes test-disaster test-gitops test-update test-migration
+.PHONY: site krew help up down test test-system test-long soak soak-user soak-faults check wording fmt docs benchmarks clean kubernetes kubernetes-down bucket images install uninstall manifests test-kubernetes test-disaster test-gitops test-update test-migration
 
 # List the targets.
 help:
@@ -36,17 +36,6 @@ test-system: ## run the tests with clusters, browsers, other toolchains and earl
 test-long: ## run the slow variants area by area; AREA=backups selects one
 	@hack/environment.sh development
 	@hack/run_suite.sh long $(PYTEST_ARGS)
-
-# Older names for parts of the tests.
-test-crash: PATHS = tests/system/crash
-test-archive: PATHS = tests/pgarchive tests/pgherd_instance/jobs/backup/test_archives.py
-test-attacks: PATHS = tests/pgherd/postgres/test_attacks.py
-test-upgrade: PATHS = $(addprefix tests/pgherd_instance/jobs/,upgrade logical_upgrade restore)
-test-forecast: PATHS = tests/system/e2e/lifecycle/test_forecast.py tests/pgherd/forecast
-test-console: PATHS = --area console
-test-console: export PGHERD_BROWSER = 1
-test-crash test-archive test-attacks test-upgrade test-forecast test-console: check
-	$(BIN)/pytest --exhaustive -n 2 --dist loadgroup $(PATHS) $(PYTEST_ARGS)
 
 # Run the random user and random faults until interrupted, or SEEDS=N of the user; results go to build/soak.
 soak:

@@ -1,7 +1,7 @@
 """A restore to a random point in time under load has exactly the rows that were committed before it.
 
 A session reads the table while writes are blocked. It records the content together with a time, a position, a restore
-point or its own transaction. CI tries four points, and ``make test-archive`` fifty.
+point or its own transaction. CI tries four points, and ``pytest --exhaustive`` fifty.
 """
 
 from __future__ import annotations

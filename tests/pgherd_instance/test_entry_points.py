@@ -15,7 +15,6 @@ import pytest
 
 from pgherd_instance.__main__ import COMMANDS
 from pgherd_instance.jobs.dumps import dump_restore
-from pgherd_instance.patroni.startup_time import start_postmaster
 
 RELEASED_COMMANDS = {
     "base-backup", "basebackup", "begin-timeline", "clone-from-archive", "clone-from-primary", "configure",
@@ -35,17 +34,11 @@ def test_modules_that_run_as_programs_keep_their_names(module: str) -> None:
     assert callable(pkgutil.resolve_name(f"pgherd_instance.{module}:main"))
 
 
-@pytest.mark.parametrize("module", ["pgherd_pooler", "pgherd_instance.pooler"])
-def test_the_pooler_starts_under_both_names(module: str, tmp_path: Path) -> None:
+def test_the_pooler_starts_as_a_module(tmp_path: Path) -> None:
     environment = {"PGHERD_POD_ROOT": str(tmp_path)}
-    done = subprocess.run([sys.executable, "-m", module], env=environment, capture_output=True, text=True)
+    done = subprocess.run([sys.executable, "-m", "pgherd_pooler"], env=environment, capture_output=True, text=True)
     assert done.returncode == 1
     assert done.stderr.startswith("pooler: none of /run/pgbouncer"), "the pod root is empty"
-
-
-@pytest.mark.parametrize("module", ["quickness", "startup_time"])
-def test_a_running_patroni_finds_the_function_that_starts_postgresql(module: str) -> None:
-    assert pkgutil.resolve_name(f"pgherd_instance.patroni.{module}:start_postmaster") is start_postmaster
 
 
 def test_a_dump_restore_logs_under_the_name_that_the_command_line_searches_for() -> None:

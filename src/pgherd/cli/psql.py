@@ -60,12 +60,8 @@ def psql_call(words: Sequence[str]) -> Psql:
 
     Raises PgherdError for unknown options and files that cannot be read.
     """
-    words = list(words)
-    if "--" in words:
-        # Earlier releases required this separator before psql's options.
-        words.remove("--")
     try:
-        options, rest = getopt.gnu_getopt(words, OPTIONS, LONG_OPTIONS)
+        options, rest = getopt.gnu_getopt(list(words), OPTIONS, LONG_OPTIONS)
     except getopt.GetoptError as error:
         raise PgherdError(f"psql: {error}. See the options with: psql --help") from None
     arguments: list[str] = []

@@ -28,30 +28,6 @@ HERE, FILES = "/docs/", "/static/docs/"
 """URL prefixes of pages and of the files that they link to."""
 START = "index"
 PARSER = MarkdownIt("commonmark", {"html": False}).enable("table")
-MOVED = {
-    "backups": "backup",
-    "command-line": "changes#the-command-line",
-    "compatibility": "zalando/compatibility",
-    "critique": "limits",
-    "decisions/004-size-of-localkube": "develop/decisions/004-localkube",
-    "failure-modes": "availability",
-    "forecast": "changes",
-    "how-to-add-a-field": "develop/architecture#add-a-field",
-    "http-api": "zalando/http-api",
-    "logical-backups": "backup#logical-backups",
-    "metrics": "monitoring",
-    "migrate-from-zalando": "zalando/migrate",
-    "migrate": "move-with-a-standby",
-    "move-here": "move-with-a-standby",
-    "people": "access",
-    "performance": "limits",
-    "quirks": "zalando/quirks",
-    "reliability": "develop/soak",
-    "standbys": "clones",
-    "webhook": "install#validating-webhook",
-    "when-it-hurts": "troubleshooting",
-}
-"""Current location of the pages of 0.1.0. Those that kept their name below ``develop/`` need no entry."""
 
 
 @dataclass(frozen=True)
@@ -91,16 +67,6 @@ class Documentation:
         tokens = _parsed(text)
         self._place_links(tokens, posixpath.dirname(path))
         return Document(_title(text), Markup(PARSER.renderer.render(tokens, PARSER.options, {})))
-
-    def moved_to(self, path: str) -> str | None:
-        """Return the current URL of a page that has moved, so that bookmarks keep working."""
-        name = path.removesuffix(".md").strip("/")
-        if name in self._texts:
-            return None
-        target = MOVED.get(name, f"develop/{name}")
-        if target not in self._texts and name.removeprefix("develop/").startswith("decisions/"):
-            target = "develop/decisions/README"  # the decision has moved to its module
-        return f"{HERE}{target}" if target.partition("#")[0] in self._texts else None
 
     def search(self, words: str) -> list[Hit]:
         """Return the best section of each page for users that has the words, the best page first."""

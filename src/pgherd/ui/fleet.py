@@ -226,7 +226,6 @@ def _fits(entry: Row, word: str) -> bool:
         return word in f"{entry.namespace}/{entry.name}".lower()
     field, comparison, value = match.groups()
     if field == "status":
-        value = "healthy" if value == "well" else value  # for bookmarks from 0.1.0
         return not entry.health.is_in_desired_state if value == "not-ok" else entry.health.label == value
     present = str(getattr(entry, field)).lower()
     if comparison is None:

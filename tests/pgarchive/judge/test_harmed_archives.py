@@ -1,7 +1,7 @@
 """A restore from a harmed archive gives exactly the rows of its time, or a refusal that names the cause.
 
 If sound objects suffice, it succeeds. So does a restore to an offered time, unless an object's content was changed.
-CI runs a sample, and ``make test-archive`` 500 cases. A seed fixes all choices, but not the server's timing.
+CI runs a sample, and ``pytest --exhaustive`` 500 cases. A seed fixes all choices, but not the server's timing.
 """
 
 from __future__ import annotations

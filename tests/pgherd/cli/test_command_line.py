@@ -29,8 +29,6 @@ COMMANDS += [
     "recover",
     "dump",
     "load",
-    "look",
-    "bring-back",
     "console",
     "login",
     "connect",
@@ -82,7 +80,7 @@ print(sorted(set({HEAVY!r}) & set(sys.modules)))
 
 
 def test_each_command_has_a_group_and_the_first_group_fits_a_screen() -> None:
-    assert set(COMMANDS) - GROUP_OF.keys() == {"look", "bring-back"}
+    assert set(COMMANDS) <= GROUP_OF.keys()
     lines = CliRunner().invoke(app, []).output.splitlines()
     assert [line.split()[0] for line in lines if line.startswith("  ")] == list(GROUP_OF)[:10]
     assert len(lines) <= 24
@@ -144,7 +142,7 @@ def test_a_usage_error_exits_with_code_2(tmp_path: Path) -> None:
         ("shop -At", "-A -t shop"),
         ("-c A -f {file} -v x=1 -c B -X", "-c A -f - -v x=1 -c B -X"),
         ("--command=A --field-separator= --csv", "--command=A --field-separator= --csv"),
-        ("-c A -- -At", "-c A -A -t"),
+        ("-c A -- -n", "-c A -n"),
         ("-U app -d shop", "-U app -d shop"),
     ],
 )
@@ -182,7 +180,7 @@ def test_a_member_is_named_once(words: str, said: str) -> None:
     "words",
     [
         "switchover a --to-cluster b --dry-run --yes",
-        "look a --for 4h --dry-run",
+        "clone a --ttl 4h --dry-run",
         "upgrade a --back --check --yes",
         "upgrade a --confirm --check --yes",
         "upgrade --all --confirm --yes",

@@ -1,7 +1,7 @@
 """A database owner gains nothing from an operator that logs in there as a superuser.
 
 Each attack runs twice. It must succeed against :mod:`tests.pgherd.postgres.naive_operator`, which proves that it is
-real, and fail against ours. ``tenant`` owns the database ``shop`` and writes its manifest. ``make test-attacks`` runs
+real, and fail against ours. ``tenant`` owns the database ``shop`` and writes its manifest. ``--exhaustive`` runs
 all attacks, and CI every third.
 """
 

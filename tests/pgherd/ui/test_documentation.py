@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from pgherd.errors import NotFound
-from pgherd.ui.documentation import MOVED, Documentation, documentation
+from pgherd.ui.documentation import Documentation, documentation
 from pgherd.ui.documentation_search import TOPICS
 
 BOOK = documentation()
@@ -32,29 +32,6 @@ def test_every_page_of_the_navigation_exists() -> None:
     for group in BOOK.groups:
         for _, path in group.pages:
             assert BOOK.page(path).title
-
-
-@pytest.mark.parametrize(
-    "old",
-    [
-        *MOVED,
-        "architecture",
-        "kubernetes.md",
-        "decisions/008-operations",
-        "decisions/012-turns",
-        "develop/decisions/026-lanes",
-    ],
-)
-def test_a_moved_page_redirects_to_an_existing_section(old: str) -> None:
-    url = BOOK.moved_to(old)
-    assert url
-    path, _, anchor = url.removeprefix("/docs/").partition("#")
-    assert (f'id="{anchor}"' if anchor else "<h1") in BOOK.page(path).body
-
-
-@pytest.mark.parametrize("path", ["", "install", "no-such-page"])
-def test_other_pages_do_not_redirect(path: str) -> None:
-    assert BOOK.moved_to(path) is None
 
 
 def test_pages_are_found_by_their_words() -> None:

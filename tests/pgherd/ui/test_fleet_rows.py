@@ -77,7 +77,6 @@ def test_one_cause_is_one_line_and_automatic_work_is_listed_separately() -> None
         ("typo", ["a-typo", "b-typo"]),
         ("version:<17", ["old"]),
         ("team:payments status:healthy", ["old"]),
-        ("team:payments status:well", ["old"]),
         ("status:not-ok version:>=17 typo", ["a-typo", "b-typo"]),
         ("version:<nonsense", []),
     ],

@@ -4,7 +4,7 @@ Each scenario first runs undisturbed, which gives the number of effect calls and
 each call and each kind of interruption (``deaths.py``). Every run must reach that state and keep the invariants
 of ``watcher.py``.
 
-``make test-crash`` runs all of them. An ordinary run takes a few calls, different in each scenario.
+``pytest --exhaustive`` runs all of them. An ordinary run takes a few calls, different in each scenario.
 """
 
 from __future__ import annotations

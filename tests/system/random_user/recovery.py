@@ -195,9 +195,8 @@ def recover_table(team: Team) -> None:
     team.transcript.add("DROP TABLE prices")
     with team.route.connect() as session:
         session.execute("DROP TABLE prices")
-    # These names of `clone` and `recover` also work with the last release.
-    team.pgherd("look", team.name, "--at", timestamp(target.time), "--as", clone.name)
-    team.pgherd("bring-back", team.name, "--from", clone.name, "--dbname", "shop", "--table", "prices", "--yes")
+    team.pgherd("clone", team.name, "--at", timestamp(target.time), "--as", clone.name)
+    team.pgherd("recover", team.name, "--from", clone.name, "--dbname", "shop", "--table", "prices", "--yes")
     assert team.ask("SELECT count(*) FROM prices") == PRICES
     assert team.ask("SELECT nextval('prices_id_seq')") > PRICES
     team.pgherd("delete", clone.name, "--yes", "--no-wait")

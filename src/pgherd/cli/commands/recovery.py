@@ -90,7 +90,6 @@ def clone(  # noqa: PLR0913 - the parameters of a command are its options
     at: At = "",
     backup: Backup = "",
     ttl: Annotated[str, typer.Option(help="Delete the clone this long from now, such as 30m or 2h.")] = "2h",
-    ttl_alias: Annotated[str | None, typer.Option("--for", hidden=True)] = None,
     new: Annotated[str, typer.Option("--as", help="Name of the clone. Default: NAME-look.")] = "",
     writable: Annotated[
         bool, typer.Option("--writable", help="Allow writes, with new passwords. Without --at, clone the latest data.")
@@ -113,7 +112,6 @@ def clone(  # noqa: PLR0913 - the parameters of a command are its options
     writable = writable or refresh
     if dry_run and not at and not writable:
         raise typer.BadParameter("--dry-run needs --at; extending a clone has no preview")
-    ttl = ttl if ttl_alias is None else ttl_alias
     options = clone_.CloneOptions(at, ttl, new, wait, dry_run, writable, backup, refresh)
     run(clone_.clone(invocation_of(context), name, options))
 
@@ -157,8 +155,6 @@ def backups(
 
 
 def add_to(app: typer.Typer) -> None:
-    """Register the commands, and their published names as hidden aliases."""
+    """Register the commands."""
     for command in (backups, restore, clone, recover):
         app.command()(command)
-    app.command("look", hidden=True)(clone)
-    app.command("bring-back", hidden=True)(recover)

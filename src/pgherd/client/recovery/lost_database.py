@@ -63,9 +63,7 @@ async def find_database(clone: Server, live: Server, name: str, timestamp: datet
     """Find the database in the clone. Raises PgherdError if it is missing or was already recovered."""
     size = await clone.ask(_SIZE.format(name=literal(name)))
     if size is None:
-        raise PgherdError(
-            f"{clone.cluster} has no database {name}. To fix: pgherd psql {clone.cluster} -- -l lists them"
-        )
+        raise PgherdError(f"{clone.cluster} has no database {name}. To fix: pgherd psql {clone.cluster} -l lists them")
     aside = longer(name, f"_then_{timestamp:%Y%m%d_%H%M%S}")
     if await live.ask(_SIZE.format(name=literal(aside))) is not None:
         raise PgherdError(f"database {aside} already exists in {live.cluster}. To fix: drop it and run this again")

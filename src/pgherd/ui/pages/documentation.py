@@ -15,8 +15,6 @@ class Reader:
     async def read(self, request: PageRequest) -> Page:
         """Show a page or search results."""
         path, words = str(request.http.path_params.get("page", "")), request.query("q").strip()
-        if not words and (url := self._documentation.moved_to(path)):
-            return Page("", {}, to=url)
         content = {
             "groups": self._documentation.groups,
             "document": None if words else self._documentation.page(path),

@@ -1,16 +1,13 @@
-"""``pgherd clone`` and ``pgherd recover``, also under their published names ``observe`` and ``bring-back``."""
+"""``pgherd clone`` and ``pgherd recover``."""
 
 from __future__ import annotations
 
 import asyncio
-import re
 from datetime import UTC, datetime, timedelta
 
 import pytest
 import yaml
-from typer.testing import CliRunner
 
-from pgherd.cli.application import app
 from pgherd.cli.polling import until
 from pgherd.cli.recovery.clone_refresh import remove_for_refresh
 from pgherd.client.recovery.temporary_clone import clone_manifest
@@ -29,14 +26,8 @@ async def create_cluster(server: Server) -> None:
     await server.kube.create(POSTGRESQLS, clone_manifest(source, now, f"{NAME}-look", now + timedelta(minutes=1)))
 
 
-def test_help_lists_only_the_new_names() -> None:
-    listed = set(re.findall(r"^\W{1,2}([a-z-]+)  ", CliRunner().invoke(app, ["--help"]).output, re.MULTILINE))
-    assert listed & {"clone", "recover", "look", "bring-back"} == {"clone", "recover"}
-    assert re.findall(r"--for\b", CliRunner().invoke(app, ["clone", "--help"]).output) == []
-
-
 @pytest.mark.system
-@pytest.mark.parametrize(("words", "hours"), [("clone --ttl 8h", 8), ("clone", 2), ("look --for 4h --no-wait -y", 4)])
+@pytest.mark.parametrize(("words", "hours"), [("clone --ttl 8h", 8), ("clone", 2), ("clone --ttl 4h --no-wait -y", 4)])
 async def test_the_ttl_sets_the_expiry_of_an_existing_clone(server: Server, words: str, hours: int) -> None:
     await create_cluster(server)
     before = datetime.now(UTC).replace(microsecond=0)
@@ -48,10 +39,9 @@ async def test_the_ttl_sets_the_expiry_of_an_existing_clone(server: Server, word
 
 
 @pytest.mark.system
-@pytest.mark.parametrize("command", ["recover", "bring-back"])
-async def test_recover_copies_only_from_a_temporary_clone(server: Server, command: str) -> None:
+async def test_recover_copies_only_from_a_temporary_clone(server: Server) -> None:
     await create_cluster(server)
-    ended = await server.pgherd(command, NAME, "-t", "orders", "-d", "shop", "--from", NAME, "--dry-run", "-y")
+    ended = await server.pgherd("recover", NAME, "-t", "orders", "-d", "shop", "--from", NAME, "--dry-run", "-y")
     assert ended.code == 1
     assert f"{NAME} is not a temporary clone" in ended.err
 

@@ -1,6 +1,6 @@
 """Real clusters upgraded in place: a primary with a replica, the rollback, and a crash in each phase.
 
-``make test`` takes one pair of versions; ``make test-upgrade`` all pairs, and all crashes.
+``make test`` takes one pair of versions; ``pytest --exhaustive`` all pairs, and all crashes.
 """
 
 from __future__ import annotations

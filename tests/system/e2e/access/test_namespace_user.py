@@ -161,7 +161,7 @@ def test_operations(team: Team) -> None:
     assert team.member("leader") == replica
 
 
-@covers("backup", "backups", "clone", "look", "recover", "bring-back", "restore")
+@covers("backup", "backups", "clone", "recover", "restore")
 def test_recovery(team: Team) -> None:
     user, same = team.people.user, team.people.same
     user.run("backup", NAME, "--yes")
@@ -174,12 +174,12 @@ def test_recovery(team: Team) -> None:
     backups = user.run("backups", NAME).out
     assert "any point in time from" in backups
     user.run("clone", NAME, "--at", at, "--yes")
-    assert "forbidden" not in same("bring-back", NAME, "--table", "customer", "--dry-run").text
+    assert "forbidden" not in same("recover", NAME, "--table", "customer", "--dry-run").text
     user.run("recover", NAME, "--table", "customer", "--yes")
     with team.connect() as session:
         assert session.execute("SELECT count(*) FROM customer").fetchone() == (100,)
     user.run("delete", f"{NAME}-look", "--yes", "--no-wait")
-    assert "clone:" in user.run("look", NAME, "--at", at, "--as", "acid-other", "--dry-run").out
+    assert "clone:" in user.run("clone", NAME, "--at", at, "--as", "acid-other", "--dry-run").out
     assert "clone:" in same("restore", NAME, "--at", at, "--dry-run").out
     first = backups.splitlines()[1].split()[-1]
     assert first in user.run("backups", NAME, "--deleted").out, "a new pod has the withheld credentials"

@@ -70,7 +70,7 @@ async def test_lost_data_is_recovered_and_current_data_stays(archived: Platform)
         session.execute("ALTER TABLE note DETACH PARTITION note_24; UPDATE note_24 SET text = 'new'")
         session.execute(f'DROP DATABASE "{ARCHIVE}"')  # type: ignore[arg-type]
 
-    refused = pgherd(archived, "look", running.name, "--at", "2020-01-01T00:00:00Z")
+    refused = pgherd(archived, "clone", running.name, "--at", "2020-01-01T00:00:00Z")
     assert refused.returncode == 1
     assert "is the nearest restorable time" in refused.stderr
     at = (timestamp + timedelta(seconds=1)).isoformat()
@@ -261,8 +261,8 @@ def test_a_recovery_without_disk_space_is_refused_before_it_begins() -> None:
         assert re.search(r"\d+ MiB are free on the volume, but \d+ are needed next to the current data", refused), (
             refused
         )
-        done(place, "look", cluster.name, *at)
-        refused = pgherd(place, "bring-back", cluster.name, "--table", "wide", "--yes").stderr
+        done(place, "clone", cluster.name, *at)
+        refused = pgherd(place, "recover", cluster.name, "--table", "wide", "--yes").stderr
         assert re.search(r"has [\d.]+ MiB free, but copying [\d.]+ MiB needs", refused), refused
         assert cluster.ask("SELECT count(*) FROM wide") == 250000
 

@@ -24,7 +24,6 @@ WITHOUT_PROGRAMS_OF_PODS = {
     "crd", "config show", "config convert", "helm-values", "create", "login", "promote", "demote", "failover", "move",
 }  # fmt: skip
 """These work offline, or need only Kubernetes, Patroni and psql. Other tests cover them."""
-OTHER_NAMES = {"look", "bring-back"}
 WORKING = {
     "get {name}": "Running",
     "status {name}": "streaming",
@@ -132,7 +131,7 @@ class TestOnKubernetes:
 
 def test_no_command_is_missing() -> None:
     commands = {command for command in all_commands() if not command.startswith("pg ")}
-    assert commands - WITHOUT_PROGRAMS_OF_PODS - OTHER_NAMES == {line.split()[0] for line in (*WORKING, *REFUSED)}
+    assert commands - WITHOUT_PROGRAMS_OF_PODS == {line.split()[0] for line in (*WORKING, *REFUSED)}
 
 
 def test_the_limits_list_the_refused_commands() -> None:

@@ -72,7 +72,7 @@ def test_evidence_outlasts_the_operator_but_not_a_member(machine: Platform, pair
     machine.wait_idle()
     assert pair.resource["metadata"]["resourceVersion"] == written
 
-    done(machine, "psql", pair.name, "--", "-c", r"\! patronictl reload $SCOPE --force")
+    done(machine, "psql", pair.name, "-c", r"\! patronictl reload $SCOPE --force")
     wait_for(pair, "True")
 
     (replica,) = pair.replicas()
