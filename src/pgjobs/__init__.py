@@ -24,6 +24,8 @@ import msgspec
 from pgjobs.keys import JOB_REPORT
 
 SCRIPT = "job.sh"
+PROTOCOL_TAG, PROTOCOL = "protocol", 1
+"""Each member publishes this number as a Patroni tag. Raise it if earlier images must not get today's jobs."""
 UPGRADE, RESTORE, ROLLBACK, COPY, TRANSFER = "upgrade", "restore", "rollback", "copy", "transfer"
 """Kinds of jobs. ``copy`` gives a replica the new version during a logical upgrade."""
 DELETE_PREVIOUS_DATA, NAME_DATA = "delete-previous-data", "name-data"

@@ -59,6 +59,7 @@ class Reason(StrEnum):
     INVALID = "Invalid"
     NOT_YET_HANDLED = "NotYetHandled"
     VERSION_PAST_END_OF_LIFE = "VersionPastEndOfLife"
+    EARLIER_IMAGE = "EarlierImage"
     WARNINGS = "Warnings"
     PRIMARY_UP = "PrimaryUp"
     NO_PRIMARY = "NoPrimary"

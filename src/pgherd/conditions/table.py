@@ -144,6 +144,9 @@ CONDITIONS: Mapping[str, Description] = {
             Reason.VERSION_PAST_END_OF_LIFE: Meaning(
                 NOTE, "this major version has reached end of life; upgrade it", "upgrades.md"
             ),
+            Reason.EARLIER_IMAGE: Meaning(
+                NOTE, "a member has an earlier image of pgherd, so no job replaces or deletes data", "updating.md"
+            ),
             Reason.WARNINGS: Meaning(NOTE, "the manifest is valid, but part of it is skipped or corrected"),
         },
     ),

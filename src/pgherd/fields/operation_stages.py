@@ -172,12 +172,6 @@ STAGES: Mapping[str, tuple[Stage, ...]] = {
 }
 """The stages of each action, in order."""
 
-STAGE_AFTER_STEP: Mapping[str, StageName] = {
-    **dict.fromkeys(("upgrade the primary", "exchange the data", "the restored data lead"), StageName.SWITCHING),
-    "members follow": StageName.REJOINING,
-}
-"""For an operation whose status has no stage: 0.3.0 or earlier has begun it, or the CRD is that old."""
-
 
 def stage_of(action: str, name: str = "") -> Stage:
     """Return the action's stage of that name, or else its first."""

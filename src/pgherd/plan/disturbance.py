@@ -47,6 +47,7 @@ from pgherd.plan.members.scaling import Scale, is_shrinking, live_replicas, plan
 from pgherd.plan.members.statefulset import plan_pods
 from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.operations.cancellation import plan_cancellations
+from pgherd.plan.operations.mixed_versions import held_pods
 from pgherd.plan.operations.operations import Turn, plan_operations, queue
 from pgherd.plan.pair.cluster_role import plan_cluster_role
 from pgherd.plan.pair.observation import RoleChange, needs_source_archive, role_change
@@ -151,6 +152,8 @@ class Pass(Cluster):
     def rolling_update(self) -> Items:
         if not self._outdated:
             return tuple(self._futile.values())
+        if held := tuple(held_pods(self.observed)):
+            return held
         if self._is_busy() or self._template_is_held() or _has(self.restarts, RestartMember):
             return ()
         writes, waits = _has(self.pods, Apply, Delete), bool(self.disturbing_operation())

@@ -57,6 +57,7 @@ from pgherd.plan.effective.checks import effective_context
 from pgherd.plan.effective.extensions import removed_extensions
 from pgherd.plan.effective.parameters import with_removed_limits
 from pgherd.plan.members.template_check import asks_for_needs
+from pgherd.plan.operations.mixed_versions import earlier_image_warnings
 from pgherd.plan.pair.observation import is_demoted, must_ask, source_address
 from pgherd.plan.permissions import without_rights
 from pgherd.plan.plan import Plan, Section
@@ -112,6 +113,7 @@ class PlannedPass:
         if isinstance(self.observed.named.certificate, Fault):
             complaints.append(FieldWarning("CertificateNotVerified", self.observed.named.certificate))
         complaints += image_warnings(self.observed, self.context)
+        complaints += earlier_image_warnings(self.observed, self.context)
         complaints += namesake_warnings(self.observed)
         complaints += policy_warnings(self.observed)
         complaints += account_role_warnings(self.observed, self.context)

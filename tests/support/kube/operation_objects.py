@@ -5,9 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from pgherd.fields.operation_stages import stage_of
 from pgjobs.keys import CREATED_BY
 from tests.support.kube.api_client import Api, eventually
 from tests.support.platform.clusters import Cluster
+
+STAGES = {
+    **dict.fromkeys(("upgrade the primary", "exchange the data", "the restored data lead"), "Switching"),
+    "members follow": "Rejoining",
+}
+"""The steps with which a later stage begins."""
 
 
 def operation(
@@ -25,8 +32,18 @@ def operation(
             "annotations": {CREATED_BY: "command"},
         },
         "spec": {"cluster": "acid-demo", "action": action, "arguments": spec, **own},
-        **({"status": dict(status)} if status else {}),
+        **({"status": _with_stage(action, status, "check" in spec)} if status else {}),
     }
+
+
+def _with_stage(action: str, status: Mapping[str, Any], only_checks: bool) -> dict[str, Any]:
+    """Add what the operator records with the steps of an operation that has begun."""
+    if status.get("phase") != "Running" and not status.get("steps"):
+        return dict(status)
+    reached = [STAGES[step["name"]] for step in status.get("steps", ()) if step["name"] in STAGES]
+    if only_checks:
+        return {"progressTime": status.get("startTime", "2026-03-02T11:59:30Z"), **status}
+    return {"stage": str(stage_of(action, reached[-1] if reached else "").name), **status}
 
 
 def begin(cluster: Cluster, action: str, name: str, **arguments: str | bool) -> None:

@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 from pgherd.facts.objects.view import Part, View
 from pgherd.facts.redaction import LAST_APPLIED
 from pgherd.fields.operation_kinds import KINDS, UNKNOWN, OperationKind, Queueing
-from pgherd.fields.operation_stages import STAGE_AFTER_STEP, StageName, stage_of
+from pgherd.fields.operation_stages import StageName, stage_of
 from pgjobs.keys import CREATED_BY
 
 
@@ -82,6 +82,16 @@ class PostgresOperation(View, frozen=True, kw_only=True):
         return (CREATED_BY in annotations or is_of_earlier_command) and LAST_APPLIED not in annotations
 
     @property
+    def is_of_operator(self) -> bool:
+        """True if the operator has created it, instead of a user."""
+        return self.metadata.annotations.get(CREATED_BY) == "operator"
+
+    @property
+    def has_earlier_record(self) -> bool:
+        """True if a version that records neither stages nor progress has begun it, and it has not ended."""
+        return self.is_running and not (self.status.stage or self.status.progress_time)
+
+    @property
     def is_running(self) -> bool:
         return self.status.phase == "Running"
 
@@ -91,8 +101,7 @@ class PostgresOperation(View, frozen=True, kw_only=True):
         status = self.status
         if not (status.start_time or status.steps or self.is_running):
             return None
-        after_steps = (STAGE_AFTER_STEP[step.name] for step in reversed(status.steps) if step.name in STAGE_AFTER_STEP)
-        return stage_of(self.spec.action, status.stage or next(after_steps, "")).name
+        return stage_of(self.spec.action, status.stage).name
 
     @property
     def is_finished(self) -> bool:

@@ -8,7 +8,7 @@ from typing import Any
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Configuration
-from pgjobs import access_rules
+from pgjobs import PROTOCOL, PROTOCOL_TAG, access_rules
 from pgjobs.member_settings import KNOWS_TAG, SECTION, STOP_TAG, StopState
 
 
@@ -33,6 +33,12 @@ def present_settings(dynamic: Configuration) -> Mapping[str, Any]:
 
 def knows_settings(instance: Instance) -> bool:
     return instance.member is not None and bool(instance.member.tags.get(KNOWS_TAG))
+
+
+def has_earlier_image(instance: Instance) -> bool:
+    """True if the member runs pgherd's image, but lacks the number of today's protocol."""
+    number = instance.member.tags.get(PROTOCOL_TAG) if instance.member is not None else None
+    return knows_settings(instance) and not (isinstance(number, int) and number >= PROTOCOL)
 
 
 def reloads_rules(instance: Instance) -> bool:

@@ -61,6 +61,8 @@ def lacks_finalizer(operation: PostgresOperation, phase: OperationPhase) -> bool
 
     A pending upgrade needs it too, because the operator would replace one that has vanished.
     """
+    if operation.has_earlier_record:
+        return False  # the version that began it would never remove the finalizer
     metadata = operation.metadata
     is_waiting_upgrade = phase is OperationPhase.PENDING and operation.spec.action == "Upgrade"
     is_needed = operation.kind.replaces_data and (phase is OperationPhase.RUNNING or is_waiting_upgrade)

@@ -19,6 +19,7 @@ from pgherd.facts.run_state import RunState
 from pgherd.fields.operation_kinds import Queueing
 from pgherd.fields.operation_stages import RESCUES, Stage, StageName, stage_of
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.operations import mixed_versions
 from pgherd.plan.operations.backup import back_up
 from pgherd.plan.operations.cluster_role import demote, promote
 from pgherd.plan.operations.confirm import confirm
@@ -41,7 +42,6 @@ from pgherd.plan.operations.transfer import transfer
 from pgherd.plan.operations.upgrade import prevent_retry, upgrade
 from pgherd.plan.pair.cluster_role import start_hold
 from pgherd.plan.steps import Step, Wait
-from pgjobs.keys import CREATED_BY
 
 PLANNERS: Mapping[str, Callable[[Cluster, PostgresOperation], Progress]] = {
     "Switchover": switch_over,
@@ -135,6 +135,8 @@ def _unfinished(cluster: Cluster) -> list[PostgresOperation]:
 def _goes_first(cluster: Cluster, operation: PostgresOperation, turn: Turn) -> bool:
     """True if the operation need not wait for the one that has the turn."""
     action, kind, leader = operation.spec.action, turn.operation.kind, cluster.observed.leader
+    if mixed_versions.is_left_alone(turn.operation):
+        return action in mixed_versions.BESIDE_HELD
     has_primary = leader is not None and leader.is_healthy
     may_be_rescued = not (has_primary or kind.replaces_data or kind.queueing is Queueing.FIRST)
     # The other operation may wait for the very member that cannot start until its diverged commits are given up.
@@ -144,7 +146,7 @@ def _goes_first(cluster: Cluster, operation: PostgresOperation, turn: Turn) -> b
 def _giving_way(cluster: Cluster, turn: Turn, turns: Sequence[Turn]) -> Turn:
     """Hold an operation while one that went first stops a member. End it if that one replaces the data."""
     operation = turn.operation
-    if not turn.holds_queue or not operation.is_running:
+    if not turn.holds_queue or not operation.is_running or operation.has_earlier_record:
         return turn
     # It can still be kept from crossing the point of no return.
     before = Turn(operation, running("")) if turn.progress.commits else turn
@@ -168,8 +170,12 @@ def _next(cluster: Cluster, operation: PostgresOperation, find_obstacle: FindObs
     spec, planner = operation.spec, PLANNERS.get(operation.spec.action)
     if planner is None:
         return failed(f"this release of pgherd knows no action {spec.action}; it knows {', '.join(PLANNERS)}")
-    obstacle = None if operation.is_running else _not_startable(cluster, operation)
-    progress = obstacle or _unless_stopped(cluster, operation, planner(cluster, operation))
+    if operation.has_earlier_record:
+        return mixed_versions.answer_earlier_record(operation)
+    progress = None if operation.is_running else _not_startable(cluster, operation)
+    if progress is None:
+        progress = _unless_stopped(cluster, operation, planner(cluster, operation))
+        progress = mixed_versions.unless_image_is_earlier(cluster, operation, progress)
     if reason := next(filter(None, map(find_obstacle, progress.act)), ""):
         progress = running(reason) if operation.is_running else pending(reason)
     progress = apply_stage(cluster, operation, progress)
@@ -193,8 +199,7 @@ def _unless_stopped(cluster: Cluster, operation: PostgresOperation, progress: Pr
         cause = f"the cluster {resource.stop.state}. To fix: {resource.stop.start_command}"
     else:
         return progress
-    is_own = operation.metadata.annotations.get(CREATED_BY) == "operator"
-    return replace(progress, message=cause) if is_own else failed(cause)
+    return replace(progress, message=cause) if operation.is_of_operator else failed(cause)
 
 
 def _not_startable(cluster: Cluster, operation: PostgresOperation) -> Progress | None:

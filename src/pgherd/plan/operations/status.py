@@ -25,14 +25,14 @@ from pgherd.plan.steps import PatchObject
 NOTED_EVERY = timedelta(minutes=1)
 """Progress that changes nothing else is recorded at this interval."""
 OF_THE_STAGE = ("stage", "progressTime", "progressMark")
-"""A CRD of 0.3.0 drops these fields, so writing only them must not count as a change."""
+"""A write of only these fields is routine, and does not count as a change of the cluster."""
 
 
 def write_status(cluster: Cluster, operation: PostgresOperation, progress: Progress) -> Iterator[PatchObject]:
     """Yield the write, unless the status is as it should be."""
     status, present = _status(cluster, operation, progress), _present_status(operation)
     changed = {key for key in status | present if status.get(key) != present.get(key)}
-    if not changed or (changed == {"stage"} and status.get("stage") in (None, operation.stage)):
+    if not changed:
         return
     metadata = operation.metadata
     notes_progress = changed.issubset(OF_THE_STAGE) or (operation.runs_beside_queue and "phase" not in changed)
@@ -77,7 +77,7 @@ def _status(cluster: Cluster, operation: PostgresOperation, progress: Progress) 
 
 def _stage(cluster: Cluster, operation: PostgresOperation, progress: Progress, now: str) -> dict[str, str | None]:
     """Return the stage, and the last progress in it."""
-    if operation.stage is None and progress.phase is not Phase.RUNNING:
+    if operation.has_earlier_record or (operation.stage is None and progress.phase is not Phase.RUNNING):
         return {}
     name = stage_of(operation.spec.action, progress.stage or operation.stage or "").name
     time, mark = operation.status.progress_time, operation.status.progress_mark

@@ -200,6 +200,8 @@ def _validity(facts: StatusFacts) -> DerivedCondition:
         return DerivedCondition(kind, False, Reason.INVALID, "; ".join(sentences))
     advice = "; ".join(warning.message for warning in facts.advice)
     details = Details(missing_files="; ".join(one.message for one in facts.advice if one.reason == FILES_MISSING))
+    if any(one.reason == Reason.EARLIER_IMAGE for one in facts.advice):
+        return DerivedCondition(kind, True, Reason.EARLIER_IMAGE, advice, details=details)
     if isinstance(manifest, Postgresql) and manifest.spec.postgresql.version in END_OF_LIFE_VERSIONS:
         return DerivedCondition(kind, True, Reason.VERSION_PAST_END_OF_LIFE, advice, details=details)
     return DerivedCondition(kind, True, Reason.WARNINGS if advice else Reason.VALID, advice, details=details)

@@ -12,6 +12,7 @@ from patroni import global_config
 from pgherd_instance.config.access_rules import KEY, RuleSources
 from pgherd_instance.patroni.stalled_replicas import Stalls
 from pgherd_instance.system.patching import Original, wrap
+from pgjobs import PROTOCOL, PROTOCOL_TAG
 from pgjobs.access_rules import TAG
 from pgjobs.member_settings import ACCESS_RULES, CERTIFICATE_ROLES, KNOWS_TAG, SECTION, SYNCHRONOUS_TIMEOUT, ZONES
 
@@ -27,7 +28,7 @@ def install() -> None:
 
 def tags(ha: Any) -> dict[str, Any]:
     sources = ha.state_handler.config.get(KEY)
-    return {KNOWS_TAG: True, TAG: {"pam": sources["pam"]} if sources else None}
+    return {KNOWS_TAG: True, PROTOCOL_TAG: PROTOCOL, TAG: {"pam": sources["pam"]} if sources else None}
 
 
 def _build_access_rules(build: Original, config: Any, *sources: Any) -> Any:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from pgjobs.keys import SOURCE_IS_GONE
-from tests.support.host.releases import VERSION_0_3
+from tests.support.host.releases import VERSION_0_4
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster, plain
 from tests.support.platform.disasters import delete_volumes, excuse_lost_volumes, power_cut
 from tests.support.platform.platforms import Platform, eventually, platform, signal_all
@@ -34,7 +34,7 @@ def confirm_loss(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize(
-    ("release", "name", "patroni"), [("", NAME, SYNCHRONOUS), (VERSION_0_3, NAME, {})], ids=["current", "0.3.0"]
+    ("release", "name", "patroni"), [("", NAME, SYNCHRONOUS), (VERSION_0_4, NAME, {})], ids=["current", "0.4.0"]
 )
 def test_two_sites_switch_and_switch_back(release: str, name: str, patroni: dict[str, bool]) -> None:
     with two_sites((release, ""), name, patroni=patroni) as (first, second):

@@ -1,4 +1,4 @@
-"""An import that commit 601dad17 has started survives the update of the operator, the pod and the command line."""
+"""An import that 0.4.0 has started survives the update of the operator, the pod and the command line."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, Shop, managed, new_shop, run, traces
+from tests.support.host.releases import VERSION_0_4
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.localkube_platform import LocalkubePlatform, platform
 from tests.support.platform.platforms import eventually
@@ -43,16 +44,19 @@ def pgherd_import(machine: LocalkubePlatform, version: Path, *words: str) -> str
     return done.stdout + done.stderr
 
 
-def has_new_worker(cluster: Cluster) -> bool:
-    """The earlier worker's report lacks this field."""
+def has_earlier_image(cluster: Cluster) -> bool:
+    return bool(cluster.condition("ConfigurationValid")["reason"] == "EarlierImage")
+
+
+def has_worker(cluster: Cluster) -> bool:
     annotations = (pod["metadata"].get("annotations", {}) for pod in cluster.pods().values())
-    return any("no_way_back" in one.get("pgherd.io/transfer", "") for one in annotations)
+    return not has_earlier_image(cluster) and any("pgherd.io/transfer" in one for one in annotations)
 
 
 @pytest.fixture
 def updated() -> Iterator[Import]:
     with platform({}) as machine, managed(18) as source:
-        released = release(machine.home / "release", "601dad17")
+        released = release(machine.home / "release", VERSION_0_4)
         install(machine, released)
         cluster = Cluster(machine.api, NAME)
         secret(cluster, "app", PASSWORD)
@@ -61,14 +65,16 @@ def updated() -> Iterator[Import]:
         database = new_shop(source)
         url = f"postgresql://master@{source.host}:{source.port}"
         assert "ready to switch" in pgherd_import(machine, released, "--from", url)
-        assert not has_new_worker(cluster)
-        copy = cluster.ask(COPY_OF.format(database))
+        copy, uid = cluster.ask(COPY_OF.format(database)), cluster.uids()[f"{NAME}-0"]
 
         install(machine, CHECKOUT)
+        eventually(lambda: has_earlier_image(cluster), "the operator names the image")
         machine.api.call("DELETE", f"{cluster.core}/pods/{NAME}-0")
+        eventually(lambda: cluster.uids().get(f"{NAME}-0", uid) != uid, "the pod is replaced")
+        cluster.wait_settled(members=1)
         run(source, database, "INSERT INTO accounts VALUES (99, 0)", "app")
         assert "ready to switch" in eventually(
-            lambda: has_new_worker(cluster) and pgherd_import(machine, CHECKOUT), "the new version continues"
+            lambda: has_worker(cluster) and pgherd_import(machine, CHECKOUT), "the new version continues"
         )
         cluster.wait_settled(members=1)
         assert cluster.ask(COPY_OF.format(database)) == copy, "the copy was started again"
