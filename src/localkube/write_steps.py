@@ -6,11 +6,12 @@ Pure but for the uid and the time of a new object.
 from __future__ import annotations
 
 import uuid
+from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
-from localkube import admission, errors, resizes
+from localkube import admission, errors
 from localkube.api import Object, Status
 from localkube.defaults import apply_defaults
 from localkube.names import check_metadata
@@ -21,6 +22,9 @@ from localkube.validation import Cause, invalid
 DEPRECATED = {"endpoints": ["v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"]}
 CARRIED = ("uid", "creationTimestamp", "generation", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink")
 """Metadata that only the server sets."""
+
+HALVES = ("requests", "limits")
+RESIZABLE = ("cpu", "memory")
 
 
 @dataclass(frozen=True)
@@ -124,7 +128,7 @@ def check(kind: Kind, obj: Object, old: Object | None, subresource: str = "") ->
     if kind.crd is not None:
         causes += kind.crd.validator.check(obj)
     elif old is not None and subresource == "resize":
-        causes += resizes.check(old, obj)
+        causes += _check_resize(old, obj)
     elif old is None or desired(kind, obj) != desired(kind, old):
         causes += admission.check(kind, obj, old)
     if causes:
@@ -147,7 +151,7 @@ def carry(kind: Kind, old: Object, new: Object, subresource: str) -> Object:
         metadata.setdefault("namespace", old["metadata"]["namespace"])
     new = {**new, "metadata": metadata}
     if subresource == "resize":
-        return resizes.carry(old, new)
+        return _carry_resize(old, new)
     if subresource in ("status", "approval"):
         if kind.crd is not None:
             new["metadata"] = old["metadata"] | {"managedFields": metadata.get("managedFields", [])}
@@ -181,3 +185,44 @@ def desired(kind: Kind, obj: Object) -> Object:
     """Return the part of the object whose changes increment ``metadata.generation``."""
     outside = {"metadata", "status"} if kind.has_status or kind.crd is None else {"metadata"}
     return {k: v for k, v in obj.items() if k not in outside}
+
+
+def _carry_resize(old: Object, new: Object) -> Object:
+    """Return the old pod with the new resources of its containers."""
+    resources = {one.get("name"): one.get("resources") or {} for one in (new.get("spec") or {}).get("containers") or ()}
+    containers = [
+        {**one, "resources": resources[one["name"]]} if one["name"] in resources else one
+        for one in old["spec"]["containers"]
+    ]
+    return {**old, "spec": {**old["spec"], "containers": containers}}
+
+
+def _check_resize(old: Object, new: Object) -> Iterator[Cause]:
+    """Yield the reasons why the resize is invalid.
+
+    These are the rules of Kubernetes 1.34 for the subresource ``pods/resize``.
+    """
+    if _quality(old) != _quality(new):
+        yield Cause("spec", "Invalid value: Pod QOS Class may not change as a result of resizing")
+    for index, pair in enumerate(zip(old["spec"]["containers"], new["spec"]["containers"], strict=True)):
+        for half in HALVES:
+            before, after = (_half(container, half) for container in pair)
+            if before.keys() - after.keys():
+                field = f"spec.containers[{index}].resources.{half}"
+                yield Cause(field, f"Forbidden: resource {half} cannot be removed")
+            if any(before.get(name) != after[name] for name in after if name not in RESIZABLE):
+                yield Cause("spec", "Forbidden: only cpu and memory resources are mutable")
+
+
+def _half(container: Object, half: str) -> Object:
+    return (container.get("resources") or {}).get(half) or {}
+
+
+def _quality(pod: Object) -> str:
+    containers = [*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ())]
+    pairs = [
+        (_half(one, "requests").get(name), _half(one, "limits").get(name)) for one in containers for name in RESIZABLE
+    ]
+    if not any(request or limit for request, limit in pairs):
+        return "BestEffort"
+    return "Guaranteed" if all(limit and request in (None, limit) for request, limit in pairs) else "Burstable"

@@ -16,14 +16,14 @@ from pgarchive.archiver import promotion, trouble
 from pgarchive.archiver.archived_until import archived_until, note_answer, note_end_of_primary
 from pgarchive.archiver.disk import Volume
 from pgarchive.archiver.loader import Loader
-from pgarchive.archiver.replaced_segments import require_on_path
 from pgarchive.archiver.sender import AHEAD, Sender
 from pgarchive.archiver.standby import is_settled
 from pgarchive.archiver.wal_directory import WalDirectory
-from pgarchive.errors import ArchiveError, ConfigurationError, Postponed, Refused, Unavailable
-from pgarchive.names import STATE_DIRECTORY
+from pgarchive.errors import ArchiveError, ConfigurationError, Missing, Postponed, Refused, Unavailable
+from pgarchive.names import STATE_DIRECTORY, Segment, is_segment
 from pgarchive.ownership import heartbeat
 from pgarchive.ownership.guard import NotOwner, OwnershipGuard
+from pgarchive.replay_path import followed
 from pgarchive.wal import WalArchive, open_archive
 
 logger = logging.getLogger(__name__)
@@ -42,6 +42,9 @@ PROBE_INTERVAL = 10.0
 """Seconds for which a standby caches the store's availability."""
 LISTS_EVERY = 20
 """Heartbeats after which a primary looks for a newer one than its own."""
+
+REQUESTED_BY_SERVER = "RECOVERYXLOG"
+"""The file into which PostgreSQL fetches a segment. ``pg_rewind`` uses the segment's own name."""
 
 
 def patient(load: Callable[[], None], seconds: float) -> None:
@@ -193,7 +196,7 @@ class Service:
         self._fetched = time.monotonic()
         if not patiently:
             self._require_answer()
-            require_on_path(self._archive, name, target)
+            _require_on_path(self._archive, name, target)
         patient(lambda: self._loader.fetch(name, target, or_tail=patiently), PATIENCE if patiently else 0)
 
     def may_lack_tail(self) -> bool:
@@ -234,5 +237,26 @@ def fetch_one(name: str, target: Path, variables: Mapping[str, str], *, patientl
     """``Service.fetch`` without prefetching."""
     archive = open_archive(variables)
     if not patiently:
-        require_on_path(archive, name, target)
+        _require_on_path(archive, name, target)
     patient(lambda: archive.fetch(name, target, or_tail=patiently), PATIENCE if patiently else 0)
+
+
+def _require_on_path(archive: WalArchive, name: str, target: Path) -> None:
+    """Raise Missing if a standby asks for a segment that a later timeline has replaced. Raises Unavailable, OSError.
+
+    While that timeline has only a tail, PostgreSQL would take the old primary's file, and replay past the promotion.
+
+    This keeps the standby on the timeline that :mod:`pgarchive.replay_path` chooses.
+    """
+    if target.name != REQUESTED_BY_SERVER or not is_segment(name):
+        return
+    directory = WalDirectory(target.parent.parent, "")
+    latest, size = directory.latest_timeline(), directory.segment_size()
+    if size is None:
+        return
+    asked = Segment.parse(name, size)
+    if latest.segment(asked.number, size) <= asked:
+        return
+    replacement = followed(latest, asked.timeline, archive.has_wal).segment(asked.number, size)
+    if replacement > asked:
+        raise Missing(f"{name} is replaced by {replacement} in {archive}")

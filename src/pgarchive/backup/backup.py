@@ -16,19 +16,22 @@ from functools import partial
 from itertools import count
 from pathlib import Path
 
-from pgarchive import server
+from pgarchive import server, tails
 from pgarchive.archive import Archive, backups
 from pgarchive.archiver.standby import recall_wal
 from pgarchive.archiver.wal_directory import WalDirectory
-from pgarchive.backup import backup_tail, full, incremental, restart_point
-from pgarchive.contents import Contents, increment_defect
-from pgarchive.errors import ArchiveError, ConfigurationError, Missing
+from pgarchive.backup import full, incremental, restart_point
+from pgarchive.contents import Contents, Tail, increment_defect
+from pgarchive.errors import ArchiveError, ConfigurationError, Missing, Refused
 from pgarchive.names import BACKUP_DIRECTORY, BackupName, Segment, Timeline
 from pgarchive.sentinel import Backup
 from pgarchive.server import Identity, ServerError
+from pgarchive.store import CHUNK
 from pgarchive.survey import survey_backups
 from pgarchive.system.numbers import number
 from pgarchive.system.stall import StallLimit
+from pgarchive.wal import WalArchive
+from pgarchive.wal_records import PAGE
 
 logger = logging.getLogger(__name__)
 
@@ -127,7 +130,7 @@ def _supply_wal(archive: Archive, data: Path, conninfo: str, leader: str, backup
         received = server.received(connection)
     try:
         if leader and not server.switch_wal(leader) and received:
-            backup_tail.send(archive.wal, data, backup, received, segment_size)
+            _send_tail(archive.wal, data, backup, received, segment_size)
             # A tail counts only after a complete segment.
             first = first.plus(-1) if received < first.end else first
     except ServerError as error:
@@ -207,7 +210,7 @@ def await_wal(archive: Archive, backup: Backup, segment_size: int, seconds: floa
     for segment in timeline.segments(backup.start_lsn, backup.finish_lsn, segment_size):
         limit = StallLimit(seconds, partial(_archived_before, segment, archiver))
         while not any(archive.wal.has(str(copy)) for copy in _copies(archive, backup, segment)):
-            if backup.finish_lsn < segment.end and backup_tail.is_stored(archive.wal, backup, segment):
+            if backup.finish_lsn < segment.end and _is_tail_stored(archive.wal, backup, segment):
                 return
             if limit.is_reached():
                 raise NotArchived(
@@ -238,3 +241,37 @@ def _copies(archive: Archive, backup: Backup, segment: Segment) -> Iterator[Segm
             return
         if later.includes(segment.timeline, backup.finish_lsn):
             yield later.segment(segment.number, segment.size)
+
+
+def _send_tail(archive: WalArchive, data: Path, backup: Backup, received: int, segment_size: int) -> None:
+    """Store the backup's last segment up to the position ``received``, unless it is complete. Raises Unavailable.
+
+    A standby cluster needs this. Only its source can complete a segment, and a quiet one may not do so for days.
+    """
+    segment = Segment.at(backup.finish_lsn - 1, backup.timeline, segment_size)
+    # Without a stream, the position is one byte before the end of a record, which is even.
+    length = received + received % 2 - segment.start
+    if length >= segment.size:
+        return
+    covers = int(backup.finished.timestamp() * 1000) + 1
+    piece = tails.Piece(str(segment), covers, covers, 0, length + -length % PAGE)
+    # If a bucket's policy denies tails, the backup waits for the complete segment.
+    with suppress(Refused):
+        archive.push_tail(piece, _pages(data / "pg_wal" / str(segment), length))
+
+
+def _pages(file: Path, length: int) -> Iterator[bytes]:
+    """Fill the last page with zeros. A standby's file has the bytes of an earlier use there."""
+    with file.open("rb") as stream:
+        for at in range(0, length, CHUNK):
+            yield stream.read(min(CHUNK, length - at))
+    yield bytes(-length % PAGE)
+
+
+def _is_tail_stored(archive: WalArchive, backup: Backup, segment: Segment) -> bool:
+    """True if the segment's tail has the end of the backup, and follows an archived segment. Raises Unavailable."""
+    pieces = tails.joined(tails.of_segment(archive.store, str(segment))).get(str(segment))
+    if not pieces or not Tail(pieces[-1].end, pieces[-1].covers).completes(backup, segment):
+        return False
+    timeline = archive.timeline(segment.timeline) or Timeline(segment.timeline)
+    return archive.has(str(timeline.segment(segment.number - 1, segment.size)))

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
+from dataclasses import replace
 from functools import partial
 
 from pgherd.act import (
@@ -34,8 +35,10 @@ from pgherd.act.databases import SqlRun
 from pgherd.act.ebs import Ebs
 from pgherd.act.outcome import Failure, LeftOut, Outcome
 from pgherd.act.patroni_state import release_lock
-from pgherd.act.releases import confirm_release
-from pgherd.errors import NotLeading, PgherdError
+from pgherd.errors import Conflict, NotLeading, PgherdError
+from pgherd.facts.observed import Observed
+from pgherd.kube.claims import read_claims
+from pgherd.kube.client import Kube
 from pgherd.patroni.client import Members
 from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.children.server_certificate import MakeCertificate
@@ -63,6 +66,7 @@ from pgherd.plan.operations.steps import (
 )
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.poolers.settings import ConfigurePooler
+from pgherd.plan.releases import obstacle_to, released_by
 from pgherd.plan.steps import (
     Adopt,
     Apply,
@@ -79,6 +83,7 @@ from pgherd.plan.steps import (
     Wait,
 )
 from pgherd.plan.store_steps import DeleteWithKeys, ReleaseLock
+from pgherd.plan.volumes.last_copy import CLAIM, NOTHING
 from pgherd.plan.volumes.provider import AdjustVolume
 
 Watcher = Callable[[Step], None]
@@ -125,7 +130,7 @@ async def _run_section(
         try:
             if target.observed is not None:
                 await synchronous_role.hand_over_before(Members(clients.http, target.patroni), target.observed, step)
-                await confirm_release(clients.kube, target.observed, step)
+                await _confirm_release(clients.kube, target.observed, step)
             with clients.running.of(step):
                 await _run(step, clients, target)
         except NotLeading:
@@ -255,3 +260,17 @@ def _clients_wait(clients: Clients, target: Target, *, at_once: bool = False) ->
     if target.poolers is None:
         return nullcontext()
     return poolers.clients_wait(clients, target.poolers, at_once=at_once)
+
+
+async def _confirm_release(kube: Kube, observed: Observed, step: Step) -> None:
+    """Raise Conflict if the step would endanger the last copy or previous data. An error of the read propagates.
+
+    The planner has checked that too, but a claim may have been deleted since the observation.
+    """
+    if released_by(observed, step) == NOTHING:
+        return
+    names = [name for instance in observed.instances for name in observed.claim_names_of(instance.name)]
+    claims = await read_claims(kube, observed.key.namespace, names)
+    current = replace(observed, children={**observed.children, CLAIM: claims}, uncached_claims={})
+    if reason := obstacle_to(current, step):
+        raise Conflict(reason, code=409)

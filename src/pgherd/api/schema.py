@@ -13,8 +13,11 @@ Kubernetes types are shortened, to keep the CRD below kubectl's limit of 256 KiB
 
 from __future__ import annotations
 
+import ast
+import inspect
+import sys
 import types
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from datetime import timedelta
 from functools import cache
 from typing import Annotated, Any, Literal, Union, get_args, get_origin
@@ -26,7 +29,6 @@ from pydantic.fields import FieldInfo
 from pgherd.api.base import ApiModel, Nullable, Schema
 from pgherd.api.configuration.option import Defaults
 from pgherd.api.manifest.embedded import K8s
-from pgherd.api.reference.descriptions import field_docs
 
 _SCALARS: dict[object, str] = {str: "string", SecretStr: "string", timedelta: "string", bool: "boolean", int: "integer"}
 _LIMITS = frozenset({-(2**31), 2**31 - 1, -(2**63), 2**63 - 1})
@@ -118,3 +120,38 @@ def structural(model: type[BaseModel], described: bool = True) -> dict[str, Any]
     Descriptions are read from the source, which takes longer than all the rest; checking needs none.
     """
     return dict(_structural(model, described))
+
+
+@cache
+def _module_docs(module: str) -> Mapping[str, Mapping[str, str]]:
+    """Class name to field name to text, for one module."""
+    tree = ast.parse(inspect.getsource(sys.modules[module]))
+    descriptions: dict[str, dict[str, str]] = {}
+    for node in ast.walk(tree):
+        if isinstance(node, ast.ClassDef):
+            texts = descriptions.setdefault(node.name, {"": ast.get_docstring(node) or ""})
+            for field, text in zip(node.body, node.body[1:], strict=False):
+                if (
+                    isinstance(field, ast.AnnAssign)
+                    and isinstance(field.target, ast.Name)
+                    and isinstance(text, ast.Expr)
+                    and isinstance(text.value, ast.Constant)
+                    and isinstance(text.value.value, str)
+                ):
+                    texts[field.target.id] = " ".join(text.value.value.split())
+    return descriptions
+
+
+def field_docs(model: type[BaseModel]) -> Mapping[str, str]:
+    """Python field name to description, with those inherited from other models.
+
+    A computed text cannot be a docstring, so it is the ``description`` of the field.
+
+    A description is the docstring below its field. They are read from the source when asked for and not when the models
+    are built: a start of the operator, or a ``pgherd render``, needs none of them.
+    """
+    out = {name: field.description for name, field in model.model_fields.items() if field.description}
+    for parent in reversed(model.__mro__):
+        if issubclass(parent, BaseModel) and parent is not BaseModel:
+            out |= {name: text for name, text in _module_docs(parent.__module__)[parent.__name__].items() if name}
+    return out

@@ -24,9 +24,9 @@ from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.reports.estimates import estimates_of
 from pgherd.facts.unknown import Unknown
+from pgherd.fields import copies
 from pgherd.forecast.durations import NOTHING_MEASURED, START_OF_A_POD, Durations
 from pgherd.forecast.effects import take_effects
-from pgherd.forecast.first_data import first_data_notes
 from pgherd.forecast.migrations import finish_migrations
 from pgherd.forecast.simulation import settle
 from pgherd.forecast.world import PASS, World
@@ -39,6 +39,7 @@ from pgherd.plan.pair.observation import role_change, source_name
 from pgherd.plan.plan import Blocked, Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply, Impact, Step, Wait
+from pgjobs.remote_access import CLEAR_PASSWORDS
 
 PASSES = 200
 """More passes than any change needs. A forecast that reaches this limit reports it."""
@@ -118,7 +119,7 @@ def forecast(
     if not isinstance(observed.manifest, Postgresql):
         return Forecast(())
     ahead = until_settled(World(observed, observed.manifest, config, now), measured, checkpoint)
-    return replace(ahead, first_data=first_data_notes(observed, observed.manifest, config))
+    return replace(ahead, first_data=_first_data_notes(observed, observed.manifest, config))
 
 
 def until_settled(
@@ -276,3 +277,27 @@ def _pending_operations(observed: Observed) -> list[Blocked]:
         for operation in observed.operations or ()
         if operation.status.phase == Phase.PENDING and operation.spec.action != "Upgrade"
     ]
+
+
+def _first_data_notes(observed: Observed, manifest: Postgresql, config: OperatorConfiguration) -> tuple[str, ...]:
+    """Return one note for a new clone, standby or recovery. A cluster with members or volumes has its data already.
+
+    The note says what differs from the source of that data.
+    """
+    if observed.instances or observed.claims:
+        return ()
+    spec, lost = manifest.spec, (copies.EMPTY_UNLOGGED, copies.NEW_SLOTS, copies.NEW_PASSWORDS)
+    is_spilo = copies.is_spilo(spec.docker_image or config.docker_image or "")
+    if manifest.is_standby:
+        sentences = ["At its promotion, this standby differs from its source.", *lost]
+    elif spec.clone is not None and spec.clone.cluster:
+        sentences = [f"This clone differs from {spec.clone.cluster}.", *lost]
+        sentences.append("Spilo turns nothing off in a copy." if is_spilo else copies.TURNED_OFF)
+        if not is_spilo and any(entry.get("name") == CLEAR_PASSWORDS for entry in spec.env or ()):
+            sentences.append(copies.NO_OTHER_PASSWORDS)
+    elif spec.backup is not None and spec.backup.recover and not is_spilo:
+        sentences = ["If an earlier cluster has left an archive, its data is recovered.", *lost]
+        sentences.append(copies.DISABLED_SUBSCRIPTIONS)
+    else:
+        return ()
+    return (" ".join(sentences),)

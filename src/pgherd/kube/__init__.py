@@ -4,15 +4,15 @@ Client:
 
 * ``client.py``: ``Kube``, with all API verbs; ``reader.py``: the read-only verbs
 * ``resources.py``: supported kinds; ``views.py``: response decoding; ``api_errors.py``: error responses
-* ``connection.py``: requests on the pool of ``pool.py``; ``call.py``: one request; ``official.py``: imports from the
-  official client; ``socks.py``: SOCKS5 proxies
+* ``connection.py``: requests; ``pool.py``: their connections, also through proxies; ``call.py``: one request;
+  ``official.py``: imports from the official client
 * ``budget.py``: the rate limit; ``throttling.py``: a command's wait after a 429
 * ``kubeconfig.py``: files and contexts; ``api_server.py``: a ``cluster``; ``logins.py``, ``exec_plugin.py``,
   ``auth_provider.py``, ``impersonation.py``: a ``user``; ``credentials.py``: loads and renews all of these
 * ``identity.py``: requests on behalf of a console user
 * ``light_client.py``, ``plain_connection.py``, ``websocket.py``: for commands that start quickly
 * ``execute.py``: commands in a container; ``attended_command.py``: kills such a command if its caller disconnects;
-  ``receipt.py``: keeps its connection until all output has arrived; ``exec_pipe.py``: a pipe between two pods
+  ``exec_pipe.py``: a pipe between two pods
 * ``port_forward.py``: connections to a pod's port
 * ``jobs.py``: requests to a database pod; ``conversation.py``: several on one connection
 * ``adoption.py``: ownership of fields that the Zalando operator wrote; ``events.py``: the event recorder

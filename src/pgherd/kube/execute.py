@@ -3,7 +3,7 @@
 Each message starts with a channel number: 0 stdin, 1 stdout, 2 stderr, 3 the final Status. Only protocol v5 can close
 stdin (255 followed by the channel). With v4, a command that reads until EOF would hang, so it is rejected.
 
-Invariant: while stdin is open, the connection lasts until all output has arrived (:mod:`pgherd.kube.receipt`). A
+Invariant: while stdin is open, the connection lasts until all output has arrived (:class:`Receipt`). A
 command that needs EOF and prints much must therefore be :func:`attended`.
 """
 
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import secrets
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
@@ -22,7 +23,6 @@ import msgspec
 from pgherd.errors import Forbidden, KubernetesError, Unreachable
 from pgherd.kube import views
 from pgherd.kube.light_client import LightClient
-from pgherd.kube.receipt import NO_PROGRAM, Receipt
 from pgherd.kube.resources import Ref
 from pgherd.kube.websocket import WebSocket
 
@@ -31,6 +31,15 @@ _CLOSE_STDIN = b"\xff\x00"
 CHUNK = 1 << 18
 """Bytes of input in one message. API servers limit the size of a message."""
 MISSING_RIGHT = "To fix: grant the verbs get and create on pods/exec. The connection is a WebSocket, which needs get"
+
+NO_PROGRAM = 127
+"""Exit status of the shell, which then prints no mark, if the container lacks the program."""
+
+# grep also discards the input that the command has left unread.
+_SCRIPT = (
+    'command -v "$1" >/dev/null || exit {missing}; (exec "$@"){redirection}; status=$?; '
+    'printf %s {mark}; printf %s {mark} >&2; LC_ALL=C grep -qF {mark} 2>/dev/null; exit "$status"'
+)
 
 
 @dataclass(frozen=True)
@@ -200,3 +209,43 @@ def exit_code(outcome: bytes, action: str) -> int:
         if cause.reason == "ExitCode" and cause.message.isdigit():
             return int(cause.message)
     raise KubernetesError(f"{action}: {status.message or status.reason}", code=status.code, reason=status.reason)
+
+
+class Receipt:
+    """Keeps the connection of one command open until the caller has received all output of the given channels.
+
+    Kubernetes closes its socket when the command exits, even if megabytes are still queued for a slow reader. The
+    reader's next ping resets the connection, and they are lost (Kubernetes issues 60140 and 124571). So a shell runs
+    the command, appends a random mark to both outputs, and exits only when the caller sends the mark back or
+    disconnects. The shell comes from the caller, so this works with every image.
+    """
+
+    def __init__(self, *channels: int) -> None:
+        self.mark = f"end-{secrets.token_hex(16)}".encode()
+        self._withheld = dict.fromkeys(channels, b"")
+
+    def wrap(self, argv: Sequence[str], *, has_input: bool) -> list[str]:
+        """Return the command that runs ``argv`` and then waits for :attr:`confirmation` on its stdin."""
+        redirection = "" if has_input else " </dev/null"
+        script = _SCRIPT.format(missing=NO_PROGRAM, redirection=redirection, mark=self.mark.decode())
+        return ["sh", "-c", script, "sh", *argv]
+
+    @property
+    def confirmation(self) -> bytes:
+        return self.mark + b"\n"
+
+    @property
+    def is_due(self) -> bool:
+        """True if the mark has arrived on all channels."""
+        return not self._withheld
+
+    def unmarked(self, channel: int, piece: bytes) -> bytes:
+        """Return the command's own output. Bytes that may begin the mark are returned with the next piece."""
+        if channel not in self._withheld:
+            return piece
+        before, found, after = (self._withheld.pop(channel) + piece).partition(self.mark)
+        if found:
+            return before + after
+        size = max(size for size in range(len(self.mark)) if before.endswith(self.mark[:size]))
+        self._withheld[channel] = self.mark[:size]
+        return before[: len(before) - size]

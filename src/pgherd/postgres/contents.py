@@ -6,16 +6,18 @@ The server is asked once for all of it.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 from psycopg.rows import TupleRow
 
 from pgherd.desired.databases.contents import DesiredContents
 from pgherd.desired.databases.pooler_lookup import FUNCTION
+from pgherd.desired.databases.schemas import DesiredSchemas
 from pgherd.facts.databases.contents import Contents, FunctionFacts, LookupFacts, PublicationFacts
+from pgherd.facts.databases.schemas import Creator, DefaultPrivilege, ExtensionFacts, Kind, SchemaFacts, Schemas
 from pgherd.lanes import computed
 from pgherd.postgres.connection import Connection, Query, fetch_together
 from pgherd.postgres.grants import grants_query, read_grants
-from pgherd.postgres.schemas import read_schemas, schema_queries
 
 # Rights are read from the access lists: what a role may do as a superuser, or through PUBLIC, does not count.
 _LOOKUP = """
@@ -61,6 +63,46 @@ SELECT w.schema, w.name
                     WHERE n.nspname = w.schema AND c.relname = w.name AND c.relkind IN ('r', 'p'))
 """
 
+_SCHEMAS = """
+SELECT n.nspname::text, pg_get_userbyid(n.nspowner)::text,
+       ARRAY(SELECT ARRAY[r.rolname, a.privilege_type]::text[]
+               FROM aclexplode(coalesce(n.nspacl, acldefault('n', n.nspowner))) a JOIN pg_roles r ON r.oid = a.grantee)
+  FROM pg_namespace n
+ WHERE n.nspname = ANY (%s::text[])
+"""
+
+_DEFAULTS = """
+SELECT c.rolname::text, coalesce(n.nspname::text, ''), d.defaclobjtype::text, r.rolname::text, a.privilege_type
+  FROM pg_default_acl d
+  JOIN pg_roles c ON c.oid = d.defaclrole
+  LEFT JOIN pg_namespace n ON n.oid = d.defaclnamespace
+ CROSS JOIN LATERAL aclexplode(d.defaclacl) a
+  JOIN pg_roles r ON r.oid = a.grantee
+ WHERE c.rolname = ANY (%s::text[])
+"""
+
+_OWNERS_IN_PUBLIC = """
+SELECT pg_get_userbyid(relowner)::text FROM pg_class WHERE relnamespace = to_regnamespace('public') GROUP BY relowner
+"""
+
+# Available versions come from the server's files, so they are read only for the named extensions. A version without an
+# update path is ignored.
+_EXTENSIONS = """
+SELECT e.extname::text, n.nspname::text, e.extversion,
+       CASE WHEN e.extname <> ALL (%s::text[]) THEN ''
+            WHEN a.default_version = e.extversion OR EXISTS (
+                 SELECT FROM pg_extension_update_paths(e.extname) p
+                  WHERE p.source = e.extversion AND p.target = a.default_version AND p.path IS NOT NULL)
+            THEN a.default_version ELSE '' END,
+       e.extrelocatable
+  FROM pg_extension e
+  JOIN pg_namespace n ON n.oid = e.extnamespace
+  LEFT JOIN pg_available_extensions() a ON a.name = e.extname
+"""
+
+_KINDS = {"n": Kind.SCHEMAS, "r": Kind.TABLES, "S": Kind.SEQUENCES, "f": Kind.FUNCTIONS, "T": Kind.TYPES}
+"""Values of ``defaclobjtype``. Newer kinds, such as large objects, are ignored."""
+
 
 async def read_contents(conn: Connection, desired: DesiredContents, database: str) -> Contents:
     """Read what was asked for in ``database``, which is that of the connection. Needs a superuser."""
@@ -73,7 +115,7 @@ async def read_contents(conn: Connection, desired: DesiredContents, database: st
         tables = [schema for schema, _ in published], [name for _, name in published]
         queries["publications"] = ((_MISSING, tables), (_PUBLICATIONS, ()))
     if schemas is not None:
-        queries["schemas"] = schema_queries(schemas)
+        queries["schemas"] = _schema_queries(schemas)
     if grants:
         queries["grants"] = (grants_query(grants),)
     rows = iter(await fetch_together(conn, (query for part in queries.values() for query in part)))
@@ -86,7 +128,7 @@ async def read_contents(conn: Connection, desired: DesiredContents, database: st
             for name, tables, kinds in publications
         },
         missing=frozenset((schema, name) for schema, name in missing),
-        schemas=await computed(read_schemas, *answers["schemas"]) if schemas is not None else None,
+        schemas=await computed(_read_schemas, *answers["schemas"]) if schemas is not None else None,
         grants=await computed(read_grants, grants, answers["grants"][0]) if grants else {},
     )
 
@@ -108,3 +150,36 @@ def _read_lookup(rows: Sequence[TupleRow]) -> LookupFacts:
         callable=callable_,
     )
     return LookupFacts(usage, function, tuple(intruders))
+
+
+def _schema_queries(desired: DesiredSchemas) -> tuple[Query, ...]:
+    """Build the queries whose results :func:`_read_schemas` takes, in the same order."""
+    extensions = list(desired.extension_names)
+    queries: tuple[Query, ...] = (
+        (_SCHEMAS, (list(desired.names),)),
+        (_DEFAULTS, (list(desired.creators),)),
+        (_OWNERS_IN_PUBLIC, ()),
+    )
+    return (*queries, (_EXTENSIONS, (extensions,))) if extensions else queries
+
+
+def _read_schemas(
+    schemas: list[Any], defaults: list[Any], owners: list[Any], extensions: list[Any] | None = None
+) -> Schemas:
+    """The rows of :func:`_schema_queries` as facts.
+
+    Rights are read from the access lists: what a role may do as a superuser, or through other roles, does not count.
+    """
+    privileges: dict[Creator, set[DefaultPrivilege]] = {}
+    for creator, schema, kind, role, privilege in defaults:
+        if kind in _KINDS:
+            privileges.setdefault(Creator(creator, schema), set()).add(DefaultPrivilege(role, _KINDS[kind], privilege))
+    return Schemas(
+        schemas={
+            name: SchemaFacts(owner, frozenset((role, privilege) for role, privilege in granted))
+            for name, owner, granted in schemas
+        },
+        defaults={creator: frozenset(granted) for creator, granted in privileges.items()},
+        extensions={name: ExtensionFacts(*facts) for name, *facts in extensions or ()},
+        owners_in_public=frozenset(name for (name,) in owners),
+    )

@@ -7,6 +7,6 @@
 * ``changes``, ``streams``: live updates of open pages
 * ``fleet``: the health of all clusters (pure)
 * ``transfer_view``, ``transfer_runs``: the state of an import or export (pure), and its switch in the background
-* ``topology``, ``lanes``, ``timeline``: diagram layouts (pure)
+* ``topology``, ``forecast_view``, ``timeline``: diagram layouts (pure)
 * ``change_preview``, ``merge``: validation and merging of an edited manifest (pure)
 """

@@ -9,11 +9,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from itertools import chain
 
+from pgherd.client.manifests.new_manifest import PREPARED, extension_names, owner_login, password_from
 from pgherd.client.views.configuration_table import parameter_cost, short
 from pgherd.fields.costs import cost_of
 from pgherd.fields.explanation import explain
-from pgherd.ui import database_fields
-from pgherd.ui.manifest_text import value_at, with_value
+from pgherd.ui.manifest_text import first_key, items_at, value_at, with_key, with_value
 
 FIELD, BEFORE = "field:", "before:"
 """Name prefixes of a field's current value and of its value when the form was rendered."""
@@ -38,6 +38,19 @@ GROUPS: Mapping[str, Mapping[str, str]] = {
     },
     "Access": {"spec.enableConnectionPooler": "Connection pooler"},
 }
+
+DATABASE = "spec.preparedDatabases"
+EXTENSIONS = "spec.databaseOptions.extensions"
+LOCALE = "spec.databaseOptions.locale"
+PASSWORD = "spec.userOptions.passwordFrom"
+DATABASE_LABELS = {
+    DATABASE: ("Database", "The application's database. It gets an owner, a writer and a reader, each with a Secret."),
+    EXTENSIONS: ("Extensions", "Extensions of that database, such as vector, pg_trgm."),
+    LOCALE: ("Locale", "Locale of that database, such as C. It cannot be changed later."),
+    PASSWORD: ("Password Secret", "Your Secret with the owner's password, as SECRET or SECRET/KEY."),
+}
+"""The label and description of each field for a new cluster's database, the first of ``spec.preparedDatabases``."""
+_DATABASES = DATABASE.split(".")
 
 
 @dataclass(frozen=True)
@@ -69,8 +82,8 @@ def groups_of(
     groups = {group: list(_fields(text, fields, defaults)) for group, fields in GROUPS.items()}
     if not new:
         return groups
-    for path, value in database_fields.values(text).items():
-        label, about = database_fields.LABELS[path]
+    for path, value in database_values(text).items():
+        label, about = DATABASE_LABELS[path]
         naming.append(FormField(path, label, value, "string", (), "", about, ""))
     return {"Cluster": naming, **{group: [replace(field, cost="") for field in groups[group]] for group in groups}}
 
@@ -100,7 +113,7 @@ def submitted(form: Mapping[str, object]) -> str:
     Raises ManifestError when a field cannot be written into the text.
     """
     text = str(form.get("manifest", "")).replace("\r\n", "\n")
-    for path in chain(NAMING, database_fields.LABELS, *GROUPS.values()):
+    for path in chain(NAMING, DATABASE_LABELS, *GROUPS.values()):
         value, before = (str(form.get(f"{prefix}{path}", "")).strip() for prefix in (FIELD, BEFORE))
         if f"{FIELD}{path}" in form and value != before:
             text = _with_field(text, path, value)
@@ -108,8 +121,8 @@ def submitted(form: Mapping[str, object]) -> str:
 
 
 def _with_field(text: str, path: str, value: str) -> str:
-    if path in database_fields.LABELS:
-        return database_fields.with_field(text, path, value)
+    if path in DATABASE_LABELS:
+        return _with_database_field(text, path, value)
     return with_value(text, path.split("."), _typed(path, value))
 
 
@@ -122,3 +135,40 @@ def _typed(path: str, value: str) -> object:
     if kind == "integer" and value.isdecimal():
         return int(value)
     return value == "true" if kind == "boolean" and value in ("true", "false") else value
+
+
+def database_values(text: str) -> dict[str, str]:
+    """Return the value of each field."""
+    database = first_key(text, _DATABASES)
+    locale = value_at(text, _keys(LOCALE, database))
+    source = (value_at(text, [*_keys(PASSWORD, database), part]) for part in ("name", "key"))
+    return {
+        DATABASE: database,
+        EXTENSIONS: ", ".join(items_at(text, _keys(EXTENSIONS, database))),
+        LOCALE: "" if locale == "null" else locale,
+        PASSWORD: "/".join(filter(None, source)).removesuffix("/password"),
+    }
+
+
+def _with_database_field(text: str, field: str, value: str) -> str:
+    """Write one field into the text. Raises ManifestError if it has no place there."""
+    if field == DATABASE and not value:
+        return text
+    if not first_key(text, _DATABASES):
+        text = with_value(text, [*_DATABASES, "app"], PREPARED)
+    database = first_key(text, _DATABASES)
+    if field == DATABASE:
+        return _renamed(text, database, value)
+    written = {EXTENSIONS: extension_names(value), LOCALE: value, PASSWORD: password_from(value)}[field]
+    return with_value(text, _keys(field, database), written if value else None)
+
+
+def _renamed(text: str, old: str, new: str) -> str:
+    text = with_key(text, [*_DATABASES, old], new)
+    text = with_key(text, ["spec", "databaseOptions", old], new)
+    return with_key(text, ["spec", "userOptions", owner_login(old)], owner_login(new))
+
+
+def _keys(field: str, database: str) -> list[str]:
+    *section, option = field.split(".")
+    return [*section, owner_login(database) if field == PASSWORD else database, option]

@@ -3,7 +3,7 @@
 It runs in a pod of its own. The startup code of a member builds Patroni's configuration. An empty server of each major
 version then starts with the libraries of that configuration, and tries ``spec.extensions``. The first major version is
 that of the data, and also tries what the data needs (:mod:`pgherd_instance.postgres.image_trials`) and reads its
-archive (:mod:`.archive_check`).
+archive (:func:`check_archive`).
 
 The termination message has the reason for a failure, or warnings after a success. The operator shows it in the
 cluster's status.
@@ -15,7 +15,8 @@ import logging
 import os
 import shutil
 import subprocess
-from collections.abc import Callable, Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
@@ -24,6 +25,13 @@ from pathlib import Path
 import psycopg
 from psycopg import sql
 
+from pgarchive.archive import Archive, backups, open_archive
+from pgarchive.codec import tar
+from pgarchive.errors import ArchiveError, ConfigurationError, Damaged, Missing
+from pgarchive.names import BackupName, is_segment
+from pgarchive.sentinel import Backup
+from pgarchive.store import SHORT_PATIENCE
+from pgherd_instance.config import wal_environment
 from pgherd_instance.config.configuration import configure
 from pgherd_instance.config.environment import Environment, parse
 from pgherd_instance.config.extension_images import Extension, declared
@@ -31,11 +39,11 @@ from pgherd_instance.postgres import image_trials, sessions
 from pgherd_instance.postgres.extended_installation import add_extensions
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.supervisor import contract_files, entry
-from pgherd_instance.supervisor.archive_check import check_archive
 from pgherd_instance.system import patroni_version, termination_log, user
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.paths import Paths
 from pgherd_instance.system.volume import VolumeLayout
+from pgjobs.image_needs import ARCHIVE_VARIABLE, ArchiveTrial
 
 logger = logging.getLogger(__name__)
 
@@ -44,6 +52,10 @@ LIBRARIES = "PGHERD_LIBRARIES"
 """Variable with the libraries that the manifest's parameters load."""
 TIMEOUT = 600
 """Seconds for the server's start and for each statement."""
+
+SAMPLE = 32 << 20
+"""Bytes that are decoded of a backup. They span several blocks of each compression."""
+UNREADABLE, NOT_READ = "the image cannot read the archive", "the archive was not read"
 
 
 def main(majors: Sequence[str]) -> int:
@@ -159,3 +171,53 @@ def _run(*command: str | Path) -> None:
     done = subprocess.run(command, capture_output=True, text=True, check=False, env={**os.environ, "LC_ALL": "C"})
     if done.returncode:
         raise InstanceError(f"{Path(command[0]).name} failed: {termination_log.one_line(done.stderr.splitlines())}")
+
+
+def check_archive(environment: Environment, major: str) -> list[str]:
+    """Read a part of the newest backup and one WAL file, and return the warnings.
+
+    Raises InstanceError if the trial that the operator has asked for fails.
+
+    Invariant: it writes nothing to the archive. Only what the image cannot decode or configure is held against it. A
+    store that does not answer, or refuses this pod, says nothing about members.
+    """
+    trial = environment.variables.get(ARCHIVE_VARIABLE, "")
+    variables = wal_environment.variables(environment, wal_environment.OWN, major) if trial else {}
+    if not variables:
+        return []
+    try:
+        return _read_samples(variables)
+    except (Damaged, ConfigurationError) as error:
+        problem, is_refusal = f"{UNREADABLE}: {error}", trial != ArchiveTrial.REPORT
+    except ArchiveError as error:
+        problem, is_refusal = f"{NOT_READ}: {error}", trial == ArchiveTrial.REQUIRE
+    if is_refusal:
+        raise InstanceError(problem)
+    return [problem]
+
+
+def _read_samples(variables: Mapping[str, str]) -> list[str]:
+    archive = open_archive(variables, SHORT_PATIENCE)
+    if archive.codec.is_write_only:
+        return [f"{NOT_READ}: the cluster has only the public half of its key"]
+    if found := backups(archive):
+        _read_part(archive, found[-1])
+        segment: str | None = BackupName.parse(found[-1].name).start
+    else:
+        segment = next(filter(is_segment, archive.wal.names()), None)
+    if segment is not None:
+        deque(archive.wal.read(segment), maxlen=0)
+    return []
+
+
+def _read_part(archive: Archive, backup: Backup) -> None:
+    """Read the beginning of the largest part. A small one may lack the bytes that an image mishandles."""
+    parts = archive.store.tree(f"{BackupName.parse(backup.name).directory}/tar_partitions")
+    largest = max(parts, key=lambda part: part.size, default=None)
+    if largest is None:
+        raise Missing(f"{backup.name} has no files in the archive")
+    reader = tar.Reader(largest.name, archive.codec.decode(largest.name, archive.store.read(largest.name)))
+    for member in tar.members(reader):
+        reader.skip(min(member.size, SAMPLE))
+        if reader.position >= SAMPLE:
+            break

@@ -13,9 +13,9 @@ from dataclasses import dataclass, replace
 from msgspec import Struct
 
 from pgjobs import spilo_objects
-from pgjobs.dumps import column_versions, extensions, own_objects, triggers
+from pgjobs.dumps import column_versions, extensions, own_objects
 from pgjobs.dumps.scripts import NO_COMMANDS, ScriptError, Statement
-from pgjobs.sql_quoting import NAME, identifier, unquoted
+from pgjobs.sql_quoting import NAME, ascii_literal, identifier, unquoted
 
 TARGET = """
 SELECT json_build_object(
@@ -56,6 +56,18 @@ _USUAL_PATH = """SELECT pg_catalog.set_config('search_path',
 """pg_dump empties the path to protect a superuser. That breaks functions and triggers with unqualified names."""
 _OWNERS = "owners of the previous server"
 _HELPERS = "helper objects of the previous server"
+
+_TRIGGER_SWITCH = re.compile(rf"ALTER TABLE (?P<table>{NAME}(\.{NAME})?) (?P<verb>DISABLE|ENABLE) TRIGGER ALL")
+"""A statement of ``pg_dump --disable-triggers``. It includes foreign keys, so even an owner may not run it."""
+_TRIGGER_BLOCK = """
+DECLARE
+  target regclass = current_setting('pgherd.table')::oid;
+BEGIN
+  IF NOT (SELECT pg_has_role({role}, relowner, 'USAGE') FROM pg_class WHERE oid = target) THEN
+    RAISE insufficient_privilege USING MESSAGE = format('must be owner of table %s', target);
+  END IF;
+  EXECUTE format('ALTER TABLE %s {verb} TRIGGER ALL', target);
+END"""
 
 
 class Target(Struct, frozen=True, kw_only=True):
@@ -113,9 +125,9 @@ class Adaptation:
             if isinstance(decision, Run) and not decision.optional and not _SETUP.match(statement.text):
                 self._require_one_database(statement)
                 yield from self._needed_schemas(statement)
-            if switch := triggers.SWITCH.fullmatch(statement.text):
-                yield Run(statement, instead=triggers.lookup(switch))
-                yield Run(statement, instead=triggers.change(switch, self._target.role), as_superuser=True)
+            if switch := _TRIGGER_SWITCH.fullmatch(statement.text):
+                yield Run(statement, instead=_table_lookup(switch))
+                yield Run(statement, instead=_trigger_change(switch, self._target.role), as_superuser=True)
             else:
                 yield decision
 
@@ -242,3 +254,13 @@ def created_extension(statement: Statement) -> str:
 def _name(pattern: re.Pattern[str], statement: Statement) -> str:
     found = pattern.search(statement.text)
     return unquoted(found[1]) if found else ""
+
+
+def _table_lookup(switch: re.Match[str]) -> str:
+    """Return the statement that finds the table with the file's own ``search_path``."""
+    return f"SELECT pg_catalog.set_config('pgherd.table', {ascii_literal(switch['table'])}::regclass::oid::text, true)"
+
+
+def _trigger_change(switch: re.Match[str], role: str) -> str:
+    """Return the statement with which a superuser switches the triggers of that table, if the role owns it."""
+    return f"DO {ascii_literal(_TRIGGER_BLOCK.format(role=ascii_literal(role), verb=switch['verb']))}"

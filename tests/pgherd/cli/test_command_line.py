@@ -10,8 +10,7 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
-from pgherd.cli.application import app, hoisted
-from pgherd.cli.command_groups import GROUP_OF
+from pgherd.cli.application import GROUP_OF, app, hoisted
 from pgherd.cli.failures import guarded
 from pgherd.cli.psql import psql_call
 from pgherd.errors import ManifestError, PgherdError, Unreachable

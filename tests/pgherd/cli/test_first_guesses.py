@@ -13,7 +13,7 @@ from pgherd import __version__
 from pgherd.cli.application import app, without_synonyms
 from pgherd.cli.changes.plan import _manifests
 from pgherd.cli.extras import install_command
-from pgherd.cli.inspection import short_status
+from pgherd.cli.inspection.status import is_at_rest, shortened
 from pgherd.cli.invocation import way_to_a_cluster
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import POSTGRESQLS
@@ -94,8 +94,8 @@ def overview(*conditions: str) -> dict[str, Any]:
 
 def test_a_short_status_hides_no_problem() -> None:
     serving = ("Ready True PrimaryUp", "Progressing False AsWanted")
-    assert short_status.is_at_rest(overview(*serving, "Degraded False AsWanted"))
-    assert not short_status.is_at_rest(overview(*serving, "Degraded Unknown Unknown"))
-    short = short_status.shortened(overview("DiskSpace True Enough", "Archiving False NotArchived", "New True Other"))
+    assert is_at_rest(overview(*serving, "Degraded False AsWanted"))
+    assert not is_at_rest(overview(*serving, "Degraded Unknown Unknown"))
+    short = shortened(overview("DiskSpace True Enough", "Archiving False NotArchived", "New True Other"))
     assert [condition["type"] for condition in short["conditions"]] == ["Archiving", "New"]
     assert short["events"] == [{"reason": "Failover"}]

@@ -7,7 +7,7 @@ import json
 import yaml
 
 from pgherd.client.session import Session
-from pgherd.client.views.dangers import _owners
+from pgherd.client.views.care import _owners
 from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS
 from pgjobs.writer import Record, as_patch
 from tests.pgherd.cli.servers import ROOT, Server

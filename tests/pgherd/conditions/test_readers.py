@@ -2,7 +2,8 @@
 
 import pytest
 
-from pgherd.cli.inspection import get, short_status
+from pgherd.cli.inspection import get
+from pgherd.cli.inspection.status import by_topic, without_repeats
 from pgherd.conditions.table import CONDITIONS, Severity
 from pgherd.controllers import report
 from pgherd.ui import fleet
@@ -26,7 +27,7 @@ def test_no_reader_hides_a_problem(kind):
         health, sentence, _ = fleet._health(conditions, deleting=False)
         assert not health.is_in_desired_state, condition
         assert sentence == get._message(conditions) == "the cause"
-        assert any("the cause" in row[-1] for row in short_status.by_topic(conditions.values()))
+        assert any("the cause" in row[-1] for row in by_topic(conditions.values()))
 
 
 @pytest.mark.parametrize("kind", ["Archiving", "BackedUp", "BackupProved", "Dumped", "Recovered"])
@@ -43,7 +44,7 @@ def test_a_good_topic_takes_one_line():
         if meaning.severity is Severity.ROUTINE
     }
     assert fleet._health(SERVING | routine, deleting=False)[0] is fleet.HEALTHY
-    assert [row[:2] for row in short_status.by_topic(routine.values())] == [
+    assert [row[:2] for row in by_topic(routine.values())] == [
         ("serving", "ok"),
         ("replication", "ok"),
         ("backups", "ok"),
@@ -52,20 +53,20 @@ def test_a_good_topic_takes_one_line():
 
 
 def test_a_topic_without_conditions_is_not_called_good():
-    assert ("backups", "none", "") in short_status.by_topic(SERVING.values())
+    assert ("backups", "none", "") in by_topic(SERVING.values())
 
 
 def test_each_cause_has_one_row():
     failed = {"type": "Degraded", "status": "True", "reason": "StepFailed", "message": "one; two"}
     stalled = {**failed, "type": "Stalled", "reason": "Failing"}
-    messages = [message for *_, message in short_status.by_topic([failed, stalled]) if message]
+    messages = [message for *_, message in by_topic([failed, stalled]) if message]
     assert messages == ["Degraded=True: one", "two", "Stalled=True: see above"]
 
 
 def test_a_refusal_is_shown_once():
     refusal = "spec.postgresql.parameters.ssl: would lock pgherd out; remove it"
     held = f"a setting is held back: {refusal}"
-    rows = short_status.by_topic(
+    rows = by_topic(
         [
             {"type": "ConfigurationValid", "status": "True", "reason": "Warnings", "message": refusal},
             {"type": "Stalled", "status": "Unknown", "reason": "Blocked", "message": held},
@@ -73,7 +74,7 @@ def test_a_refusal_is_shown_once():
         ]
     )
     events = [{"type": "Warning", "message": message} for message in (refusal, held, "another; remove it")]
-    shown = short_status.without_repeats(events, rows)
+    shown = without_repeats(events, rows)
     assert [topic for topic, *_ in rows].count("changes") == 1
     assert str([rows, shown]).count("would lock") == 1
     assert shown[-1] == events[-1]
@@ -81,13 +82,13 @@ def test_a_refusal_is_shown_once():
 
 def test_nodes_without_zones_are_only_a_note():
     zones = {"type": "SurvivesZoneLoss", "status": "Unknown", "reason": "Unknown", "message": "no zone"}
-    assert ("replication", "note", "no zone") in short_status.by_topic([zones])
+    assert ("replication", "note", "no zone") in by_topic([zones])
     same_zone = zones | {"status": "False", "reason": "SameZone"}
-    assert ("replication", "SameZone", "SurvivesZoneLoss=False: no zone") in short_status.by_topic([same_zone])
+    assert ("replication", "SameZone", "SurvivesZoneLoss=False: no zone") in by_topic([same_zone])
 
 
 def test_neither_a_warning_nor_a_single_member_is_called_ok():
     warned = {"type": "ConfigurationValid", "status": "True", "reason": "Warnings", "message": "a typo"}
-    rows = short_status.by_topic([warned], has_replicas=False)
+    rows = by_topic([warned], has_replicas=False)
     assert ("changes", "note", "a typo") in rows
     assert ("replication", "none", "the cluster has no replica") in rows

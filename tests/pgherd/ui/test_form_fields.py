@@ -6,8 +6,7 @@ import pytest
 import yaml
 
 from pgherd.client.manifests.new_manifest import Choices, new_manifest
-from pgherd.ui.database_fields import DATABASE, EXTENSIONS, LOCALE, PASSWORD, values
-from pgherd.ui.form_fields import groups_of, submitted
+from pgherd.ui.form_fields import DATABASE, EXTENSIONS, LOCALE, PASSWORD, database_values, groups_of, submitted
 from pgherd.ui.pages.editor import example
 
 TEXT = "metadata:\n  name: acid-new  # ours\n  namespace: default\nspec: {}\n"
@@ -37,15 +36,15 @@ def test_the_database_of_a_new_cluster_is_named(text: str, name: str) -> None:
 
 def test_the_options_of_the_database_follow_its_name() -> None:
     def typed(text: str, fields: dict[str, str]) -> str:
-        before = {f"before:{path}": value for path, value in values(text).items()}
+        before = {f"before:{path}": value for path, value in database_values(text).items()}
         return submitted({"manifest": text, **before, **{f"field:{path}": value for path, value in fields.items()}})
 
     options = {EXTENSIONS: "vector, cube", LOCALE: "C", PASSWORD: "login/db"}
     text = typed(typed(example("default"), options), {DATABASE: "shop"})
-    assert values(text) == {DATABASE: "shop", **options}
+    assert database_values(text) == {DATABASE: "shop", **options}
     choices = Choices(extensions=["vector", "cube"], locale="C", password_secret="login/db")
     for spec in (yaml.safe_load(text)["spec"], new_manifest("acid-shop", "", choices)["spec"]):
         assert spec["databaseOptions"] == {"shop": {"extensions": ["vector", "cube"], "locale": "C"}}
         assert spec["userOptions"] == {"shop_owner_user": {"passwordFrom": {"name": "login", "key": "db"}}}
     cleared = dict.fromkeys(options, "")
-    assert values(typed(text, cleared)) == {DATABASE: "shop", **cleared}
+    assert database_values(typed(text, cleared)) == {DATABASE: "shop", **cleared}

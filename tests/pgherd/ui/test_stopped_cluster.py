@@ -16,8 +16,7 @@ from pgherd.forecast.forecast import forecast
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.access import Access
 from pgherd.ui.application import application
-from pgherd.ui.forecast_view import promise
-from pgherd.ui.lanes import lanes
+from pgherd.ui.forecast_view import lanes, promise
 from tests.pgherd.cli.conftest import cluster, server
 from tests.pgherd.cli.servers import ROOT, Server
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, make_cluster

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from pgherd.postgres.needs import read_needs
-from pgherd_instance.postgres import column_versions, older_server, written_by
-from pgherd_instance.postgres.older_server import OlderServer
+from pgherd_instance.postgres import older_server, written_by
+from pgherd_instance.postgres.older_server import OlderServer, has_column_versions
 from pgherd_instance.system.volume import WRITTEN_BY, VolumeLayout
 from pgjobs.image_needs import Needs
 from pgjobs.older_servers import OVERRIDE
@@ -47,10 +47,10 @@ def test_only_a_real_column_version_is_found_in_the_files(major: int) -> None:
         rows(server, 'CREATE TABLE t ("pg_attver=1" int); ALTER TABLE t ALTER "pg_attver=1" SET (n_distinct = 1)')
         rows(server, "ALTER TABLE t ADD b text DEFAULT 'pg_attver=1'; ALTER TABLE t ALTER b SET (n_distinct = 1)")
         rows(server, "VACUUM FULL pg_attribute")
-        assert not column_versions.exist(flushed(server))
+        assert not has_column_versions(flushed(server))
         assert asyncio.run(read_needs(server.address())).writer is None
         rows(server, "UPDATE pg_attribute SET attoptions = '{pg_attver=7}' WHERE attname = 'pg_attver=1'")
-        assert column_versions.exist(flushed(server))
+        assert has_column_versions(flushed(server))
 
 
 def test_data_without_a_record_is_asked(newer: Server, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.config.environment import parse
-from pgherd_instance.supervisor.archive_check import check_archive
+from pgherd_instance.supervisor.image_check import check_archive
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.image_needs import ARCHIVE_VARIABLE, ArchiveTrial, Needs
 from tests.pgarchive import keyrings

@@ -7,21 +7,25 @@ because the user may have edited them.
 from __future__ import annotations
 
 import time
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+import pgherd
 from localkube import supervisor
 from localkube.node.etcd import ensure_etcd
 from localkube.node.installation import PackageError
-from localkube.node.packages import ensure_extension, ensure_postgresql, missing_extensions
+from localkube.node.packages import MAJORS, PREVIEWS, ensure_extension, ensure_postgresql, missing_extensions
 from pgherd.cli import invocation
 from pgherd.cli.local import large_extensions, machine
 from pgherd.cli.local.home import Home, LocalSettings
-from pgherd.cli.local.manifest import first_cluster, majors, mentions
 from pgherd.cli.local.processes import last_line, running, services
 from pgherd.cli.local.progress import ProgressStep, Steps
 from pgherd.cli.output import note, say
-from pgherd.errors import LocalError
+from pgherd.client.manifests.files import objects
+from pgherd.errors import LocalError, ManifestError, PgherdError
+
+EXAMPLE = Path("examples") / "first.yaml"
 
 
 @dataclass(frozen=True)
@@ -94,3 +98,35 @@ def _fix(error: OSError) -> str:
     if error.errno in (errno.EACCES, errno.EPERM, errno.EROFS):
         return "set PGHERD_HOME to a writable directory"
     return "check PGHERD_HOME"
+
+
+def first_cluster() -> Path:
+    """Path of the example manifest, in the installed package or in the checkout."""
+    package = Path(pgherd.__file__).parent
+    for place in (package / EXAMPLE, package.parents[1] / EXAMPLE):
+        if place.is_file():
+            return place
+    raise LocalError(f"{EXAMPLE} is not installed. To fix: pgherd up --filename YOUR-MANIFEST, or pgherd up --empty")
+
+
+def mentions(manifest: Path, extension: str) -> bool:
+    """True if a valid manifest names the extension, in a field or in its SQL."""
+    return any(extension in str(one.content).lower() for one in objects(str(manifest)))
+
+
+def majors(manifest: Path) -> list[int]:
+    """The PostgreSQL major versions in a manifest. Invalid content is left to the later validation."""
+    try:
+        documents = [one.content for one in objects(str(manifest))]
+    except ManifestError:
+        return []
+    except PgherdError as error:
+        raise LocalError(str(error)) from None
+    versions = set()
+    for document in documents:
+        spec = document.get("spec") if isinstance(document, Mapping) else None
+        postgresql = spec.get("postgresql") if isinstance(spec, Mapping) else None
+        version = str(postgresql.get("version", "")) if isinstance(postgresql, Mapping) else ""
+        if version.isdigit() and int(version) in MAJORS + PREVIEWS:
+            versions.add(int(version))
+    return sorted(versions)

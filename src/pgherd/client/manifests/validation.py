@@ -5,7 +5,9 @@ If all fields are valid, the child objects are also built, and any failure to bu
 
 from __future__ import annotations
 
+import difflib
 import re
+import zoneinfo
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -17,25 +19,32 @@ from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.etcd import etcd_notes
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.removed import REMOVED_OPTIONS, RENAMED_OPTIONS
+from pgherd.api.labels import LONGEST, VALUE_FIX, is_label_key, is_label_value
 from pgherd.api.manifest.checks import check_postgresql, name_faults
 from pgherd.api.manifest.postgres_database import parse_postgres_database
 from pgherd.api.manifest.postgres_team import parse_postgres_team
-from pgherd.api.manifest.postgresql import parse_postgresql
+from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql
 from pgherd.api.manifest.size import too_large
 from pgherd.api.manifest.unknown_keys import unknown_keys, useless_switches
 from pgherd.client.manifests.kinds import is_ours, type_fault
 from pgherd.client.manifests.line_numbers import TEMPLATE, TEMPLATE_FIX, Document, is_template
 from pgherd.client.manifests.nulls import null_warnings
 from pgherd.client.manifests.sizes import child_faults, object_faults
-from pgherd.client.manifests.strings import helm_expression, metadata_faults, time_zone_warnings
 from pgherd.client.settings import CONFIG_MAP, is_configuration, parse
 from pgherd.errors import Fault, ManifestError
 from pgherd.facts.key import Key
-from pgherd.fields.paths import path_of
+from pgherd.fields.paths import path_of, shown
 from pgherd.fields.suggestions import nearest
 
 if TYPE_CHECKING:
     from pgherd.desired.context import Context
+
+_HELM = re.compile(r"\{\{[^}]*?(?:\.(?:Release|Values|Chart|Capabilities|Files|Template)\b|\b(?:include|tpl)\s)")
+"""Other programs use braces, too: Vault's agent reads ``{{ .Data.password }}`` from an annotation."""
+KEY_FIX = (
+    f"use letters, digits, -, _ and ., at most {LONGEST}, with a letter or a digit at both ends; "
+    "a domain and a slash may precede it"
+)
 
 
 @dataclass(frozen=True)
@@ -74,7 +83,7 @@ def validate_object(
     if oversized := tuple(object_faults(obj)):
         return Validation(oversized)
     kind = str(obj["kind"])
-    if (is_ours(obj) or is_configuration(obj)) and (template := helm_expression(obj)):
+    if (is_ours(obj) or is_configuration(obj)) and (template := _helm_expression(obj)):
         return Validation((template,))
     try:
         result = _of_kind(obj, config or default_configuration(), created=created)
@@ -145,7 +154,7 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
     if oversized := too_large(manifest):
         return Validation(tuple(oversized))
     faults = list(dict.fromkeys([*name_faults(manifest, config), *check_postgresql(manifest, config, created=created)]))
-    faults += [*useless_switches(obj), *metadata_faults(obj)]
+    faults += [*useless_switches(obj), *_metadata_faults(obj)]
     context = offline_context(manifest, config)
     if not faults:
         try:
@@ -157,7 +166,7 @@ def _postgresql(obj: Mapping[str, Any], config: OperatorConfiguration, *, create
     skipped = [one.fault for one in advised if one.skips and one.fault.path.startswith("spec.")]
     warnings = [one.fault for one in advised if one.fault not in skipped]
     skipped += _script_faults(context)
-    warnings += time_zone_warnings(manifest)
+    warnings += _time_zone_warnings(manifest)
     for fault, is_certain in _database_faults(context):
         (skipped if is_certain else warnings).append(fault)
     return Validation(tuple(faults), tuple(warnings), skipped=tuple(skipped))
@@ -221,3 +230,61 @@ def _unknown_options(data: Mapping[str, Any]) -> list[Fault]:
             near = nearest(str(key), keys())
             out.append(Fault.of_unknown_key(f"data.{key}", "is not an option and is ignored", near))
     return out
+
+
+def _helm_expression(obj: Mapping[str, Any]) -> Fault | None:
+    """The first expression that Helm would have replaced, in a value or a key."""
+    for parts, text in _texts(obj, ()):
+        if _HELM.search(text):
+            return Fault(path_of(parts), TEMPLATE, TEMPLATE_FIX, shown(text, parts))
+    return None
+
+
+def _metadata_faults(obj: Mapping[str, Any]) -> Iterator[Fault]:
+    """Errors in labels and annotations that the API server would reject on the cluster or its children."""
+    metadata, spec = obj.get("metadata") or {}, obj.get("spec") or {}
+    team = spec.get("teamId")
+    if isinstance(team, str) and not is_label_value(team):  # all objects of the cluster have it as a label
+        yield Fault("spec.teamId", "is not a label value", VALUE_FIX, shown(team))
+    sections = {("metadata", key): metadata.get(key) for key in ("labels", "annotations")}
+    sections |= {("spec", key): value for key, value in spec.items() if key.endswith("Annotations")}
+    for path, texts in sections.items():
+        for key, value in (texts if isinstance(texts, Mapping) else {}).items():
+            here = path_of((*path, key))
+            if not is_label_key(str(key)):
+                yield Fault(here, "is not a name that Kubernetes accepts", KEY_FIX)
+            elif not isinstance(value, str):
+                yield Fault(here, "must be a string", "write the value in quotes", shown(value))
+            elif path == ("metadata", "labels") and not is_label_value(value):
+                yield Fault(here, "is not a label value", VALUE_FIX, shown(value))
+
+
+def _texts(value: Any, at: tuple[str | int, ...]) -> Iterator[tuple[tuple[str | int, ...], str]]:
+    if isinstance(value, str):
+        yield at, value
+    elif isinstance(value, Mapping):
+        for key, item in value.items():
+            yield (*at, key), str(key)
+            yield from _texts(item, (*at, key))
+    elif isinstance(value, list | tuple):
+        for index, item in enumerate(value):
+            yield from _texts(item, (*at, index))
+
+
+TIME_ZONE_PARAMETERS = frozenset({"timezone", "log_timezone"})
+_PLACE = re.compile(r"[A-Za-z_]+(/[A-Za-z0-9_+-]+)+")
+"""Other notations, such as ``UTC+3``, are left to PostgreSQL."""
+
+
+def _time_zone_warnings(postgresql: Postgresql) -> Iterator[Fault]:
+    """Warn about time zones that this machine does not know. They are not errors: the image may know newer names."""
+    known: dict[str, str] = {}
+    for name, value in (postgresql.spec.postgresql.parameters or {}).items():
+        if name.lower() not in TIME_ZONE_PARAMETERS or not _PLACE.fullmatch(value):
+            continue
+        known = known or {zone.lower(): zone for zone in zoneinfo.available_timezones()}
+        if known and value.lower() not in known:
+            near = difflib.get_close_matches(value.lower(), known, n=1, cutoff=0.8)
+            fix = f"did you mean {known[near[0]]}?" if near else "look at the view pg_timezone_names"
+            problem = "is probably not a time zone, and PostgreSQL would not start"
+            yield Fault(f"spec.postgresql.parameters.{name}", problem, fix, shown(value))

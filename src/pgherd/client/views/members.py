@@ -15,9 +15,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from pgarchive.system import progress
+from pgdiagnosis.units import duration
 from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
-from pgherd.client.views.standby_data import describe_data
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.instances import PATRONI_STATUS, Instance
 from pgherd.facts.members import HEALTHY_STATES, Member, MemberRole, PatroniCluster
@@ -25,7 +25,13 @@ from pgherd.facts.objects.pods import Pod
 from pgherd.facts.objects.view import View
 from pgherd.facts.patroni_state import StateKey
 from pgherd.facts.reports.data_volume import DataVolume, data_volume
-from pgherd.facts.reports.replication_reports import replication_fault, shown_lag
+from pgherd.facts.reports.replication_reports import (
+    data_age,
+    replication_fault,
+    replication_report,
+    shown_lag,
+    timestamp,
+)
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.volumes.volume_kinds import WAL
 from pgherd.kube.reader import Selection
@@ -279,3 +285,18 @@ async def dynamic_configuration(session: ReadingSession, cluster: str) -> Mappin
             unread[resource.kind] = str(error)
     state = read_patroni_state(cluster, children, unread)
     return state if isinstance(state, Unknown) else state.configuration
+
+
+def describe_data(leader: Member | None, now: float) -> str:
+    """Return the end of a sentence that begins with "the data is". ``now`` is in Unix seconds."""
+    report = replication_report(leader)
+    if leader is None or not leader.is_healthy:
+        return "of unknown age: no standby leader runs"
+    if report is None or data_age(leader, now) is None:
+        stream = "streams" if leader.state == "streaming" else "does not stream"
+        return f"of unknown age: {leader.name} {stream}, and has not reported on its source"
+    if not report.complete_until:
+        state = "received in full, and replayed as spec.standby asks" if report.replays_late else "current"
+        return f"{state}: {leader.name} keeps up with its source"
+    age = f"{duration(max(1.0, now - report.complete_until))} old, from {timestamp(report.complete_until)}"
+    return f"{age}; {leader.name} {symptom(report.fault) if report.fault else 'keeps up with the archive'}"

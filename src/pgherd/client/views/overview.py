@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-from pgherd.client.objects import age, at_path, conditions_of
+from pgherd.client.objects import Object, age, at_path, conditions_of
 from pgherd.client.operations.requests import of_cluster
 from pgherd.client.recovery.expiry import describe_clone
 from pgherd.client.session import ReadingSession
-from pgherd.client.views.creation import Stage, creation_stages
-from pgherd.client.views.members import Members, read_members, readable, server_version
+from pgherd.client.views.members import MemberRow, Members, read_members, readable, server_version
 from pgherd.client.views.poolers import read_poolers
 from pgherd.client.views.stopped import stop_in_effect
 from pgherd.columns import UNPROCESSED
@@ -236,3 +235,38 @@ def _stage_of(operation: PostgresOperation) -> str:
     """Return the stage of a running operation that has several; otherwise empty."""
     has_several = len(STAGES.get(operation.spec.action, ())) > 1
     return str(operation.stage) if has_several and operation.is_running else ""
+
+
+@dataclass(frozen=True)
+class Stage:
+    """One part of a creation. ``note`` is its progress, if that is known."""
+
+    task: str
+    is_done: bool
+    note: str = ""
+
+
+def creation_stages(resource: Object, members: Sequence[MemberRow]) -> tuple[Stage, ...]:
+    """Return the stages in order. There are none once the cluster is created, or while it reports a problem.
+
+    Having no primary yet is no failure.
+    """
+    conditions = conditions_of(resource)
+    true = {kind for kind, condition in conditions.items() if condition.get("status") == "True"}
+    is_creating = conditions.get("Progressing", {}).get("reason") == "Creating"
+    has_problem = true & {"Stalled", "Degraded"} or any(member.trouble and not member.copying for member in members)
+    if not is_creating or has_problem:
+        return ()
+    source = at_path(resource, ".spec.clone.cluster")
+    has_leader = any(member.leads and member.healthy for member in members)
+    copying = "; ".join(member.copying for member in members if member.copying)
+    stages = [
+        Stage("create the first pod", bool(members)),
+        Stage(f"copy the data of {source}" if source else "start PostgreSQL", has_leader, copying),
+    ]
+    if not at_path(resource, ".spec.standby"):
+        stages.append(Stage("set up roles and databases", "Ready" in true))
+    if (replicas := (at_path(resource, ".spec.numberOfInstances") or 0) - 1) > 0:
+        running = sum(member.healthy and not member.leads for member in members)
+        stages.append(Stage("start the replicas", running >= replicas, copying or f"{running} of {replicas}"))
+    return tuple(stages)

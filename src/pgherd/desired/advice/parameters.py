@@ -9,7 +9,6 @@ from collections.abc import Iterator, Mapping
 
 from pgherd.api.manifest.server import Patroni
 from pgherd.desired.advice.field_warning import FieldWarning
-from pgherd.desired.advice.verdicts import warning_of
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.dynamic_configuration import QUORUM, QUORUM_SINCE
 from pgherd.desired.patroni.server_parameters import amount, parameter_fault
@@ -17,6 +16,8 @@ from pgherd.desired.patroni.unusable_parameters import LEAST_CONNECTIONS, costly
 from pgherd.desired.patroni.unusable_rules import lockouts, malformed
 from pgherd.errors import Fault
 from pgherd.facts.members import patroni_major
+from pgherd.facts.trials import ObstacleKind
+from pgherd.facts.verdicts import FieldVerdict, Outcome, Scope
 from pgherd.fields.paths import shown
 from pgjobs.image_defaults import IMAGE_SETTINGS
 
@@ -71,7 +72,7 @@ def parameters(ctx: Context) -> Iterator[FieldWarning]:
             yield FieldWarning("ParameterDangerous", Fault(path, problem, "remove it", shown(value)))
         elif ctx.statefulset_exists and (fault := costly_logins(name, value)):
             yield FieldWarning("ParameterDangerous", fault)
-    yield from dict.fromkeys(filter(None, map(warning_of, ctx.verdicts)))
+    yield from dict.fromkeys(filter(None, map(_warning_of, ctx.verdicts)))
 
 
 def access_rules(ctx: Context) -> Iterator[FieldWarning]:
@@ -155,3 +156,16 @@ def _timing(section: Patroni) -> Iterator[FieldWarning]:
         problem = f"does not fit: loop_wait + 2 * retry_timeout exceeds the ttl of {ttl}, so Patroni uses {changed}"
     fix = f"write ttl: {loop_wait + 2 * retry_timeout}, or smaller values for the other two"
     yield FieldWarning("PatroniSetting", Fault(f"spec.patroni.{key}", problem, fix, str(written[key])))
+
+
+def _warning_of(verdict: FieldVerdict) -> FieldWarning | None:
+    """Return the warning, or None if the plan reports the verdict, or if it needs no report."""
+    fault, obstacle = verdict.fault, verdict.obstacle
+    match verdict.scope, verdict.outcome:
+        case Scope.SETTING, Outcome.REFUSED:
+            return FieldWarning("ParameterHeldBack" if verdict.delays_rollout else "ParameterIgnored", fault)
+        case Scope.SETTING, Outcome.PASSED:
+            return FieldWarning("ParameterAdjusted", fault)
+        case _, Outcome.UNTRIED if obstacle is not None and obstacle.kind is not ObstacleKind.NOT_ASKED:
+            return FieldWarning("CheckIncomplete", Fault(fault.path, f"could not be tried: {fault.problem}"))
+    return None

@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+import json
 import re
+import secrets
 import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
 
+from joserfc import jwe
+from joserfc.errors import JoseError
+from joserfc.jwk import OctKey
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, PlainTextResponse, RedirectResponse, Response
 
@@ -13,7 +21,6 @@ from pgherd.facts.secret import Secret
 from pgherd.ui import streams
 from pgherd.ui.access import READING, Admission, token_of
 from pgherd.ui.rendering import TEMPLATES
-from pgherd.ui.sign_in.cookies import Cookies
 from pgherd.ui.sign_in.identities import Identities
 from pgherd.ui.sign_in.issuer import Issuer
 from pgherd.ui.sign_in.sessions import Session, Sessions
@@ -28,6 +35,59 @@ RETRY = 15_000
 """Milliseconds until a signed-out page checks whether the user has signed in from another tab."""
 ENDED_PAGE = '<div class="head"><h1>Your sign-in has ended</h1></div><p><a class="button" href="">Sign in again</a></p>'
 ENDED = "Your sign-in has ended. Open the console in another tab, sign in there, then send this again.\n"
+
+SESSION = "session"
+UNDER_WAY = 600
+"""Seconds allowed for signing in at the issuer."""
+HEADER = {"alg": "dir", "enc": "A256GCM"}
+
+
+@dataclass(frozen=True)
+class Cookies:
+    """The cookies of the shared console. It is ``secure`` if it is behind TLS.
+
+    With TLS their names start with ``__Host-``, so other hosts in the domain cannot set them. ``SameSite=Lax`` keeps
+    the session when the user arrives from the issuer or an alert. That is safe because every change is a POST, which
+    browsers send cross-site without these cookies.
+    """
+
+    secure: bool
+    _key: OctKey = field(default_factory=lambda: OctKey.import_key(secrets.token_bytes(32)), repr=False)
+
+    def session(self, request: Request) -> str:
+        """The value that :meth:`set_session` gave; empty without one."""
+        return request.cookies.get(self._name(SESSION), "")
+
+    def set_session(self, answer: Response, value: str) -> None:
+        """Set the session cookie, which lasts until the browser is closed."""
+        self._set(answer, SESSION, value)
+
+    def clear_session(self, answer: Response) -> None:
+        """Forget the session."""
+        self._set(answer, SESSION, "", 0)
+
+    def begin(self, answer: Response, state: str, kept: Mapping[str, Any]) -> None:
+        """Store the state of a sign-in in an encrypted cookie. Each pending sign-in has its own."""
+        self._set(answer, state, jwe.encrypt_compact(HEADER, json.dumps(kept), self._key), UNDER_WAY)
+
+    def begun(self, request: Request, state: str) -> dict[str, Any]:
+        """Return the state stored by :meth:`begin`, or an empty dict if it is missing or invalid."""
+        try:
+            plain = jwe.decrypt_compact(request.cookies.get(self._name(state), ""), self._key).plaintext
+        except (JoseError, ValueError):
+            return {}
+        kept: dict[str, Any] = json.loads(plain or b"{}")
+        return kept
+
+    def finish(self, answer: Response, state: str) -> None:
+        """Delete the state cookie."""
+        self._set(answer, state, "", 0)
+
+    def _name(self, of: str) -> str:
+        return f"{'__Host-' if self.secure else ''}pgherd-{of}"
+
+    def _set(self, answer: Response, of: str, value: str, age: int | None = None) -> None:
+        answer.set_cookie(self._name(of), value, max_age=age, httponly=True, samesite="lax", secure=self.secure)
 
 
 class SignIn:

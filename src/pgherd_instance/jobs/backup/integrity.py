@@ -11,7 +11,7 @@ There are three checks, because each one misses something:
 PostgreSQL 12 lacks the first program, and 12 and 13 the second. There, this module compares the checksums and calls
 the extension ``amcheck``, which checks B-trees against their tables but not the tables' own structure.
 
-A check that fails without showing damage raises Inconclusive. The server's log may still show it (``evidence``).
+A check that fails without showing damage raises Inconclusive. The server's log may still show it (``Evidence``).
 """
 
 from __future__ import annotations

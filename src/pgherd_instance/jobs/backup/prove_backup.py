@@ -12,6 +12,7 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
+import re
 import shutil
 import time
 from collections.abc import Mapping, Sequence
@@ -33,11 +34,11 @@ from pgarchive.ownership.guard import require_owner
 from pgarchive.proof import Proof
 from pgarchive.restore import restore
 from pgarchive.sentinel import Backup
+from pgdiagnosis import log_texts
 from pgherd_instance.config import machine, wal_environment
 from pgherd_instance.config.environment import Environment, parse, with_secret_files
 from pgherd_instance.config.patroni_environment import patroni_environment
 from pgherd_instance.config.wal_environment import COPY, OWN
-from pgherd_instance.jobs.backup import evidence
 from pgherd_instance.jobs.backup.integrity import Count, Inconclusive, Unsound, compare_files, examine
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.jobs.copy import restored_data
@@ -57,6 +58,21 @@ COPY_INTERVAL = timedelta(days=6, hours=12)
 """Time between two proofs of the copy. With a daily schedule, that is one in each week."""
 PREPARED = 100
 """Least ``max_prepared_transactions``. The source may have raised its own since the backup."""
+
+LOG_SETTINGS = {"log_line_prefix": "%m [%p] %b %e ", "lc_messages": "C", "log_min_messages": "warning"}
+"""Parameters that give the log the form that is read here."""
+LONGEST_MESSAGE = 600
+"""Characters that are kept of a message."""
+
+_RECORD = re.compile(
+    r"\[(?P<pid>\d+)\] (?P<process>[a-z /]*) (?P<state>[0-9A-Z]{5}) (?:ERROR|FATAL|PANIC):  (?P<message>.*)"
+)
+_STARTUP = re.compile(r"\[(\d+)\]  00000 LOG:  database system was ")
+"""The first message of the startup process. PostgreSQL 12 does not log the type of a process."""
+_CORRUPTED = ("XX001", "XX002")
+_FILE_OF_THE_DATA = re.compile(r'"(?:base|global|pg_tblspc)/|^could not access status of transaction')
+_UNFETCHED = re.compile(r'could not restore file "([^"]+)" from archive')
+_NEEDS_A_LIBRARY = re.compile(r"resource manager with ID|could not load library")
 
 
 class NotTested(InstanceError):
@@ -209,9 +225,9 @@ def _examine(environment: Environment, source: Source, data: Path) -> Count:
 
 def _recover_and_read(environment: Environment, source: Source, headroom: Headroom, plan: Found) -> Count:
     """Raise Unsound or Damaged if the server fails with evidence of damage."""
-    data, programs, found = headroom.directory, environment.paths.bin_dir(source.major), evidence.Evidence()
+    data, programs, found = headroom.directory, environment.paths.bin_dir(source.major), Evidence()
     own = {"fsync": "off", "max_prepared_transactions": str(max(PREPARED, prepared_transactions(data, programs)))}
-    settings = {**headroom.server_settings(), **evidence.SETTINGS, **own}
+    settings = {**headroom.server_settings(), **LOG_SETTINGS, **own}
     variables = {**patroni_environment(environment, str(programs)), **source.variables}
     relocated = list(VolumeLayout(data).proof_tablespaces.glob("*"))
     try:
@@ -244,3 +260,43 @@ def _finish_restore(environment: Environment, data: Path, programs: Path, socket
     restored_data.prepare(conninfo, data, checks_first=True)
     for database, problems in post_init.try_all(environment.human_role, conninfo).problems.items():
         logger.warning("a restore leaves helper objects of database %s incomplete: %s", database, "; ".join(problems))
+
+
+@dataclass
+class Evidence:
+    """``damage`` is the first message that proves damage. ``error`` is the first of any kind.
+
+    ``unfetched`` names a WAL file that the restore command failed on. The log does not tell whose fault that is.
+
+    Invariant: only such evidence blames a backup. A server also fails without memory, disk space, a library or a
+    locale, and a list of those causes would never be complete.
+    """
+
+    damage: str = ""
+    error: str = ""
+    unfetched: str = ""
+    startup_pid: str = ""
+
+    def add(self, line: str) -> None:
+        if startup := _STARTUP.search(line):
+            self.startup_pid = startup[1]
+        record = _RECORD.search(line)
+        # Class 57 has the messages of a shutdown.
+        if record is None or record["state"].startswith("57"):
+            return
+        message = log_texts.error_message(record["message"].strip(), record["state"], "")[:LONGEST_MESSAGE]
+        self.error = self.error or message
+        process = "startup" if record["pid"] == self.startup_pid else record["process"]
+        if file := _UNFETCHED.match(message):
+            self.unfetched = file[1]
+        elif _is_damage(process, record["state"], message):
+            self.damage = self.damage or message
+
+
+def _is_damage(process: str, state: str, message: str) -> bool:
+    if state in _CORRUPTED or message.startswith("incorrect checksum in control file"):
+        return True
+    if state == "58P01":
+        return bool(_FILE_OF_THE_DATA.search(message))
+    # Recovery reports missing WAL, and WAL that does not fit the data, with these general codes.
+    return process == "startup" and state in ("XX000", "55000") and not _NEEDS_A_LIBRARY.match(message)

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from pgherd.cli.polling import until
-from pgherd.cli.recovery.clone_refresh import remove_for_refresh
+from pgherd.cli.recovery.clone import remove_for_refresh
 from pgherd.client.recovery.temporary_clone import clone_manifest
 from pgherd.kube.resources import POSTGRESQLS
 from pgjobs.keys import CLONE_LIFETIME, CLONE_REFRESH, CLONE_UNTIL

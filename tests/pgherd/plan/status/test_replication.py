@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.client.views.standby_data import describe_data
+from pgherd.client.views.members import describe_data
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.reports.replication_reports import shown_lag
 from pgherd.patroni.answers import cluster_view

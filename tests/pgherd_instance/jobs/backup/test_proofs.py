@@ -19,7 +19,7 @@ from pgarchive.proof import Proof
 from pgherd.cli.recovery.backups import backup_notes
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 from pgherd_instance.jobs.backup import archive_status, integrity
-from pgherd_instance.jobs.backup.evidence import Evidence
+from pgherd_instance.jobs.backup.prove_backup import Evidence
 from pgherd_instance.system.volume import VolumeLayout
 from tests.pgarchive.timelines import full_backup
 from tests.pgherd_instance import api_server

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.patroni.features.missing_wal import PAGE, missing_wal
+from pgherd_instance.patroni.features.reinitialize import WAL_PAGE, missing_wal
 
 SEGMENT, BLOCK = 1 << 24, 8192
 CONTROL = {"Bytes per WAL segment": str(SEGMENT), "WAL block size": str(BLOCK)}
@@ -29,11 +29,11 @@ class Leader:
 def segment(wal: Path, name: str, *, holds: int, full: bool = False) -> None:
     """A file whose first page says that it is segment ``holds``."""
     with (wal / name).open("wb") as file:
-        file.write(PAGE.pack(0xD118, 2, 1, holds * SEGMENT))
+        file.write(WAL_PAGE.pack(0xD118, 2, 1, holds * SEGMENT))
         file.truncate(SEGMENT)
         if full:
             file.seek(SEGMENT - BLOCK)
-            file.write(PAGE.pack(0xD118, 0, 1, (holds + 1) * SEGMENT - BLOCK))
+            file.write(WAL_PAGE.pack(0xD118, 0, 1, (holds + 1) * SEGMENT - BLOCK))
 
 
 @pytest.mark.parametrize(

@@ -2,5 +2,5 @@
 
 The load on the servers does not grow with the number of databases or of open pages. The worker records its report on
 each database in the :mod:`journal`. The :mod:`query` adds the lag and the tables of one database, and all callers share
-its :mod:`readings`.
+its readings.
 """

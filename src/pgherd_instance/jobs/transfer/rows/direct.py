@@ -6,19 +6,19 @@ repeat.
 
 from __future__ import annotations
 
+import contextlib
 import re
 import subprocess
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from typing import Protocol
+from typing import LiteralString, Protocol
 
 import psycopg
-from psycopg import sql
+from psycopg import errors, sql
 
 from pgdiagnosis import log_texts
-from pgherd_instance.jobs.transfer.rows import consumers
 from pgherd_instance.jobs.transfer.schema import remedies
 from pgherd_instance.jobs.transfer.schema.remedies import AS_REPLICA
 from pgherd_instance.jobs.transfer.servers import failures, tables
@@ -27,6 +27,7 @@ from pgherd_instance.jobs.transfer.servers.sides import SETTINGS, Database, Link
 from pgherd_instance.jobs.transfer.servers.tables import Table
 from pgherd_instance.replication import sequences
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.transfer import PREFIX
 
 JOBS = 4
 SERVER_ERROR = re.compile(r"^(?:ERROR|FATAL):  (\w{5}): (.*)", re.MULTILINE)
@@ -41,6 +42,21 @@ LARGE_OBJECT_GRANTS = """
 SELECT m.oid::bigint, r.rolname, a.privilege_type FROM pg_largeobject_metadata m, aclexplode(m.lomacl) a
 LEFT JOIN pg_roles r ON r.oid = a.grantee
 """
+
+HAS_CONSUMERS = """
+SELECT EXISTS (SELECT FROM pg_publication WHERE strpos(pubname, %s) <> 1) OR EXISTS (
+  SELECT FROM pg_replication_slots
+  WHERE database = current_database() AND strpos(slot_name, %s) <> 1 AND slot_name !~ '_sync_')
+"""
+# Not every type has an equality, but each has a text. Equal rows are told apart by their number.
+UNMATCHED: LiteralString = """
+SELECT place FROM (
+  SELECT ctid AS place, ROW({columns})::text AS line, row_number() OVER (PARTITION BY ROW({columns})::text) AS number
+  FROM {these}) these
+LEFT JOIN (SELECT ROW({columns})::text AS line, count(*) FROM {others} GROUP BY 1) others USING (line)
+WHERE number > coalesce(others.count, 0)"""
+INSERT: LiteralString = """
+INSERT INTO {table} ({columns}) OVERRIDING SYSTEM VALUE SELECT {columns} FROM {new} WHERE ctid = ANY (ARRAY({rows}))"""
 
 
 @dataclass(frozen=True)
@@ -137,9 +153,9 @@ def _copy_table(link: Link, table: Table, reading: Reading, guard: OverwriteGuar
         with link.target.with_new_session() as target, target.session.transaction():
             if guard:
                 guard.lock_table(target, table)
-            if table.columns and consumers.are_present(target):
+            if table.columns and _has_consumers(target):
                 target.run(AS_REPLICA)
-                with consumers.merging(target, table) as new:
+                with _merging(target, table) as new:
                     _stream(Link(link.source, target), table, new, reading)
             else:
                 clear(target, table)
@@ -225,3 +241,34 @@ def _create_large_object(link: Link, oid: int, owner: str, comment: str | None) 
     if comment:
         target.run("COMMENT ON LARGE OBJECT {oid} IS {text}", oid=sql.Literal(oid), text=sql.Literal(comment))
     target.run("ALTER LARGE OBJECT {oid} OWNER TO {owner}", oid=sql.Literal(oid), owner=sql.Identifier(owner))
+
+
+def _has_consumers(database: Database) -> bool:
+    """True if the database has a publication or a logical slot of the user."""
+    return bool(database.value(HAS_CONSUMERS, PREFIX, PREFIX))
+
+
+@contextlib.contextmanager
+def _merging(target: Database, table: Table) -> Iterator[sql.Identifier]:
+    """Yield a temporary table for the new rows, and then change only the rows that differ.
+
+    Call this in a transaction in the replica role. If the publisher refuses to delete a row, the table is truncated.
+
+    This is for a table whose changes the user's own subscribers receive. On the way back, the previous source gets the
+    tables that replication omits. Deleting and inserting all rows would send each of them to its subscribers again. And
+    a publisher refuses DELETE for a table without a key, which is the usual reason why replication omits it.
+    """
+    new = sql.Identifier("pg_temp", target.server.name)
+    columns = table.column_list
+    create: LiteralString = "CREATE TEMP TABLE {new} ON COMMIT DROP AS SELECT {columns} FROM {rows} WITH NO DATA"
+    target.run(create, new=new, columns=columns, rows=table.selection)
+    yield new
+    surplus = sql.SQL(UNMATCHED).format(columns=columns, these=table.selection, others=new)
+    if target.value("SELECT EXISTS ({rows})", rows=surplus):
+        try:
+            with target.session.transaction():
+                target.run("DELETE FROM ONLY {it} WHERE ctid = ANY (ARRAY({rows}))", it=table.identifier, rows=surplus)
+        except (errors.ObjectNotInPrerequisiteState, errors.InvalidColumnReference):
+            target.run("TRUNCATE ONLY {it}", it=table.identifier)
+    missing = sql.SQL(UNMATCHED).format(columns=columns, these=new, others=table.selection)
+    target.run(INSERT, table=table.identifier, columns=columns, new=new, rows=missing)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from pgherd_instance.jobs.transfer.progress import query
-from pgherd_instance.jobs.transfer.progress.readings import Readings
+from pgherd_instance.jobs.transfer.progress.query import Readings
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.transfer_progress import PAGE_SIZE, Progress, Selection, TableState
 from tests.pgherd_instance.jobs.transfer.servers import Move, connect, new_shop, run

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pgherd.client.views.creation import creation_stages
 from pgherd.client.views.members import MemberRow
+from pgherd.client.views.overview import creation_stages
 
 PRIMARY = MemberRow("demo-0", "leader", "running", ready=True)
 

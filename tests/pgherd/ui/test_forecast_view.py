@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pgherd.forecast.forecast import forecast
-from pgherd.ui.lanes import lanes
+from pgherd.ui.forecast_view import lanes
 from tests.pgherd.plan.worlds import CRASHING, LEADER, NOW, REPLICA, One, make_cluster
 from tests.support.kube.operation_objects import operation
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import combinations
 
-from pgherd.kube.receipt import Receipt
+from pgherd.kube.execute import Receipt
 
 OUTPUT = b"the end-\nends with end"
 
