@@ -46,7 +46,7 @@ class NamedObjects:
     certificate: ServerIdentity | Fault | None = None
     certificate_ends: float | None = None
     missing: Fault | None = None
-    unloadable: Fault | None = None
+    tls_fault: Fault | None = None
     """The reason why no server would start with the files of ``spec.tls``."""
     passwords: Mapping[str, Secret | Fault] = field(default_factory=dict, repr=False)
     """The password of each role with ``passwordFrom``, or why its source has none."""

@@ -41,7 +41,7 @@ def tls_files(ctx: Context) -> Iterator[TlsFile]:
             yield TlsFile(field, used.secrets[directory], key)
 
 
-def unloadable(secrets: Mapping[TlsFile, Mapping[str, Secret]]) -> Fault | None:
+def tls_fault(secrets: Mapping[TlsFile, Mapping[str, Secret]]) -> Fault | None:
     """Return the first fault, given the data of each file's Secret."""
     for file, data in secrets.items():
         if file.key not in data:

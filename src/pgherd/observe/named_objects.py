@@ -33,7 +33,7 @@ from pgherd.fields.paths import path_of
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, PRIORITY_CLASSES, SECRETS, Ref, Resource
-from pgherd.observe.certificate_trial import TlsFile, unloadable
+from pgherd.observe.certificate_trial import TlsFile, tls_fault
 from pgherd.observe.server_identity import expiry, identity
 
 CACHE_TTL = 300.0
@@ -141,11 +141,11 @@ class NamedObjectsReader:
             return None
         return await asyncio.to_thread(identity, cluster.name, tls, certificates, authorities)
 
-    async def unloadable(self, cluster: Key, files: Sequence[TlsFile]) -> Fault | None:
+    async def tls_fault(self, cluster: Key, files: Sequence[TlsFile]) -> Fault | None:
         """Return why no server would start with these files. A Secret that may not be read counts as sound."""
         read = {file: await self._certificate(cluster.namespace, file.secret) for file in files}
         secrets = {file: data for file, data in read.items() if isinstance(data, Mapping)}
-        fault = await asyncio.to_thread(unloadable, secrets) if secrets else None
+        fault = await asyncio.to_thread(tls_fault, secrets) if secrets else None
         for file in files if fault else ():  # the next pass must see a correction
             self._seen.pop((SECRETS.at(cluster.namespace, file.secret), CERTIFICATE), None)
         return fault

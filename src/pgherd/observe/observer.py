@@ -234,7 +234,7 @@ class Observer:
         return replace(
             named,
             missing=missing,
-            unloadable=None if missing else await self.named.unloadable(key, files),
+            tls_fault=None if missing else await self.named.tls_fault(key, files),
             passwords={role: await self.named.password(key.namespace, role, one) for role, one in sources.items()},
             certificate=await self.named.certificate(key, tls),
             certificate_ends=await self.named.certificate_ends(key, tls),

@@ -28,8 +28,8 @@ def option_name(option: Option) -> str:
 def initdb_options(generated: Sequence[Option], user: Sequence[Option]) -> list[Option]:
     """Merge initdb's options by name, so that a user's list does not lose UTF-8 and data checksums.
 
-    Spilo replaces the whole list (1.24). A flag set to ``false`` removes the generated flag. ``no-locale`` replaces
-    ``locale``, and ``no-data-checksums`` replaces ``data-checksums``.
+    Spilo replaces the whole list (spec instance 1.24). A flag set to ``false`` removes the generated flag.
+    ``no-locale`` replaces ``locale``, and ``no-data-checksums`` replaces ``data-checksums``.
     """
     options: dict[str, Option] = {option_name(option): option for option in generated}
     for option in user:

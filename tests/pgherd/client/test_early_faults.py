@@ -14,7 +14,7 @@ from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import validate_object
 from pgherd.errors import ManifestError
 from pgherd.facts.secret import Secret
-from pgherd.observe.certificate_trial import tls_files, unloadable
+from pgherd.observe.certificate_trial import tls_fault, tls_files
 from tests.pgherd.desired.contexts import context, manifest
 from tests.pgherd.plan.worlds import STANDBY_LEADER, observed
 
@@ -59,7 +59,7 @@ async def test_a_certificate_that_no_server_loads() -> None:
 
     def fault(**files: str) -> str:
         ctx = context(manifest(tls={"secretName": "s", **files}))
-        return str(unloadable(dict.fromkeys(tls_files(ctx), data)) or "")
+        return str(tls_fault(dict.fromkeys(tls_files(ctx), data)) or "")
 
     assert not fault(caFile="tls.crt")
     assert not fault(certificateFile="/elsewhere/tls.crt")

@@ -150,5 +150,5 @@ def _open_new_pipe(path: Path, mode: int) -> int:
 
 
 def _quoted(text: str) -> str:
-    """Quote the text for the shell, on the one line that an order may have."""
+    """Quote the text for the shell, on one line."""
     return shlex.quote(" ".join(text.splitlines()))

@@ -134,7 +134,9 @@ def _secret(current: SecretObject, manifest: Manifest) -> Iterator[str]:
 
 
 def _deployment(current: Deployment, manifest: Manifest) -> Iterator[str]:
-    """Compare the fields that the Zalando operator compares. Others would replace pooler pods needlessly (9.6).
+    """Compare the fields that the Zalando operator compares.
+
+    Others would replace pooler pods needlessly (spec objects 9.6).
 
     Capabilities are compared too. That operator never sets them, and they show that the manifest requests restricted
     pods.

@@ -56,7 +56,7 @@ def _labels(template: Fields) -> Fields:
 
 
 def container_differences(current: Fields, desired: Fields, *, lazy: bool) -> Iterator[str]:
-    """Yield the relevant fields in which two containers differ (14.2)."""
+    """Yield the relevant fields in which two containers differ (spec objects 14.2)."""
     if current.get("name") != desired.get("name"):
         yield "name"
     if not lazy and current.get("image") != desired.get("image"):

@@ -10,5 +10,5 @@ from pgherd.facts.verdicts import FieldVerdict, Outcome, Scope
 
 
 def check_pod_objects(observed: Observed, _: Context) -> Iterator[FieldVerdict]:
-    if fault := observed.named.missing or observed.named.unloadable:
+    if fault := observed.named.missing or observed.named.tls_fault:
         yield FieldVerdict(Outcome.REFUSED, fault, scope=Scope.NEW_PODS)

@@ -231,7 +231,7 @@ def _ready(facts: StatusFacts, now: datetime) -> DerivedCondition:
     if primary is None and facts.desired == 0:
         return _stopped(observed)
     if primary is None:
-        missing = observed.named.missing or observed.named.unloadable
+        missing = observed.named.missing or observed.named.tls_fault
         if missing and not any(instance.running for instance in observed.instances):
             return DerivedCondition(kind, False, Reason.OBJECT_MISSING, str(missing))
         lacking = "the standby cluster has no leader" if _is_standby(facts) else _NO_WRITES

@@ -54,7 +54,7 @@ def desired_size(cluster: Cluster, kind: VolumeKind, sizes: Mapping[str, int]) -
             grown = max(declared.gibibytes, min(limit, math.ceil(100 * needed / AFTER_COPY)))
             reason = f"{instance.name} copies {needed:.1f} GiB; {kind.field}.maxSize allows {volume.max_size}"
             return Size(grown, f"{grown}Gi", reason)
-        if size == largest < limit and (used := _used(instance, kind, size)) >= FILLED:
+        if size == largest < limit and (used := _percent_used(instance, kind, size)) >= FILLED:
             grown = min(limit, size + max(1, -(-size // FACTOR)))
             reason = f"{instance.name} has used {used} % of its {kind.noun}"
             return Size(grown, f"{grown}Gi", f"{reason}; {kind.field}.maxSize allows {volume.max_size}")
@@ -79,7 +79,7 @@ def space_needed(instance: Instance, size: int) -> float:
     return instance.member.space_needed / 1024
 
 
-def _used(instance: Instance, kind: VolumeKind, size: int) -> int:
+def _percent_used(instance: Instance, kind: VolumeKind, size: int) -> int:
     """Return the usage in percent; 0 unless the file system matches ``size`` GiB, allowing for its overhead."""
     volume = volume_that_stops(instance, kind) or data_volume(instance.member, kind)
     if volume is None or not 0.85 * size <= volume.size / 1024 <= LARGER * size:
