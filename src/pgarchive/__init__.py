@@ -1,7 +1,7 @@
 """A PostgreSQL archive: WAL and base backups in WAL-G's layout, in a directory or an object store.
 
 The package does not depend on pgherd or Kubernetes. The operator and the CLI import only its pure modules (names,
-sentinels, backup selection, retention) and :mod:`network`. Other modules run in database pods and jobs.
+sentinels, backup selection, retention) and :mod:`.system.network`. Other modules run in pods and jobs.
 
 With that layout, existing archives stay usable, and an independent tool can restore our backups. WAL-G itself cannot be
 installed from wheels, reads changed files completely, and does not check a recovery target before it restores.

@@ -7,15 +7,9 @@
 ``cluster``, ``context``        the input of every concern
 ``plan``, ``steps``             the data types of a plan
 ``apply``                       when a child object must be written
-``status/``                     the status and conditions of the resource
 ``takeover``                    adoption of a cluster from the Zalando operator
-``members/``                    scaling, configuration and rolling updates; ``causes`` lists why pods restart
-``operations/``                 switchovers, upgrades, restores and other ``PostgresOperation`` actions
-``leadership/``                 switchover candidates, dead leaders, standby clusters
-``databases/``                  Secrets, roles, databases and the objects in them
-``volumes/``                    resizing, disk space and retained data
-``children/``                   poolers, backup jobs, event streams and the service account
-``deletion/``                   the finalizer and the tear-down
-``comparison/``                 comparison of live and desired objects
+``releases``                    which pods, volumes and previous data a step lets go, and whether it may
 ==============================  ==============================================================================
+
+Each folder has one subject, which its ``__init__`` states. ``docs/develop/architecture.md`` lists them.
 """

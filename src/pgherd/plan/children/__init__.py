@@ -1,1 +1,1 @@
-"""Child objects other than the members: poolers, backup jobs, event streams and the service account."""
+"""Child objects other than the members and poolers: Services, certificates, jobs, policies and event streams."""

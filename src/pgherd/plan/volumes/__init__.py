@@ -1,1 +1,1 @@
-"""Resizes volumes, reports disk space, and protects the data that a deleted cluster leaves behind."""
+"""Creates and resizes volumes, reports disk space and lost volumes, and guards the last copy of the data."""
