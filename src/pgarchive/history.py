@@ -118,11 +118,6 @@ class History:
         return History((*self.switches, Switch(source, target, time, kind, leaves_unique_rows)))
 
     @property
-    def generations(self) -> tuple[Generation, ...]:
-        """All generations, in the order of their first appearance."""
-        return tuple(dict.fromkeys(one for switch in self.switches for one in (switch.source, switch.target) if one))
-
-    @property
     def document(self) -> dict[str, Any]:
         """The JSON form."""
         return {"switches": [switch.document for switch in self.switches]}
@@ -134,9 +129,6 @@ class History:
             return cls.of(map(Switch.parse, document["switches"]))
         except (KeyError, TypeError) as error:
             raise ValueError(f"not a history: {error!r}") from None
-
-    def to_json(self) -> str:
-        return json.dumps(self.document)
 
     @classmethod
     def from_json(cls, text: str | bytes) -> History:

@@ -5,6 +5,7 @@ The oracle is a diary of the data that accepted writes in each hour. It knows no
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
@@ -134,7 +135,7 @@ def restorable(time: datetime, data: Data) -> list[str]:
 def test_the_records_name_the_data_that_accepted_writes(sequence: list[Step], order: Random) -> None:
     cluster = Cluster(sequence)
     uploaded = order.sample(cluster.records * 2, 2 * len(cluster.records))
-    history = History.from_json(History.of(uploaded).to_json())
+    history = History.from_json(json.dumps(History.of(uploaded).document))
     for time, data in cluster.writes():
         assert locate(history, time) == data.generation
     assert locate(history, None) == cluster.diary[-1].generation
@@ -222,7 +223,7 @@ def test_a_clock_that_is_behind_does_not_reorder_the_switches() -> None:
     upgraded = History.begin(OLD, time_of(1)).after(SwitchKind.IN_PLACE, OLD, NEW, time_of(5))
     assert upgraded.after(SwitchKind.IN_PLACE, OLD, NEW, time_of(6)) == upgraded
     rolled_back = upgraded.after(SwitchKind.ROLLBACK, NEW, OLD, time_of(4))
-    assert locate(History.from_json(rolled_back.to_json()), None) == OLD
+    assert locate(History.from_json(json.dumps(rolled_back.document)), None) == OLD
 
 
 def test_a_later_release_may_add_fields_and_kinds() -> None:

@@ -21,8 +21,8 @@ from pgherd.kube.client import Kube
 from pgherd.kube.resources import resource_of
 
 
-async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = ZALANDO_MANAGERS) -> bool:
-    """Merge the update entries of ``managers`` into our apply entry. Return False if there are none.
+async def adopt(kube: Kube, manifest: Mapping[str, Any]) -> bool:
+    """Merge the Zalando operator's update entries into our apply entry. Return False if there are none.
 
     Only top-level fields that occur in ``manifest`` are adopted. If we manage only the metadata of a Secret or
     Endpoints object, its content must keep its owner, or the next apply would remove it.
@@ -30,14 +30,14 @@ async def adopt(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str
     Raises :class:`~pgherd.errors.Conflict` if the object changed in the meantime.
     """
     whole = await _whole(kube, manifest)
-    rewritten = taken_over(whole["metadata"].get("managedFields") or [], managers, manifest)
+    rewritten = taken_over(whole["metadata"].get("managedFields") or [], ZALANDO_MANAGERS, manifest)
     if rewritten is None:
         return False
     await _patch(kube, manifest, whole, [_replaced(rewritten)])
     return True
 
 
-async def adopt_as_it_is(kube: Kube, manifest: Mapping[str, Any], managers: frozenset[str] = ZALANDO_MANAGERS) -> None:
+async def adopt_as_it_is(kube: Kube, manifest: Mapping[str, Any]) -> None:
     """Take ownership as if ``manifest`` had been applied, but write only its annotations and owners.
 
     This is for objects that are already equivalent to the manifest and costly to update: a Deployment would replace its
@@ -57,7 +57,7 @@ async def adopt_as_it_is(kube: Kube, manifest: Mapping[str, Any], managers: froz
         "fieldsType": "FieldsV1",
         "fieldsV1": fingerprint.field_set(stamped),
     }
-    others = [entry for entry in marked["metadata"]["managedFields"] if not _is(entry, {MANAGER} | managers)]
+    others = [entry for entry in marked["metadata"]["managedFields"] if not _is(entry, {MANAGER} | ZALANDO_MANAGERS)]
     await _patch(kube, manifest, marked, [_replaced([ours, *others])])
 
 

@@ -13,10 +13,10 @@ from pgherd.plan.previous_data.decision import Deletion, Obstacle, decide, rollb
 from pgherd.plan.previous_data.records import PreviousCopy, previous_copies, switches
 
 
-def why_not_delete(observed: Observed, members: Container[str], deletion: Deletion, command: str = "") -> str:
+def why_not_delete(observed: Observed, members: Container[str], deletion: Deletion) -> str:
     """Return why the copies of these members must stay, and the cure; empty if they may all be deleted."""
     copies = (kept for kept in previous_copies(observed) if kept.member in members)
-    return next(filter(None, (why_kept(observed, kept, deletion, command) for kept in copies)), "")
+    return next(filter(None, (why_kept(observed, kept, deletion) for kept in copies)), "")
 
 
 def obstacle_to_deletion(observed: Observed, kept: PreviousCopy, deletion: Deletion) -> Obstacle | None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 import shutil
 import struct
@@ -40,8 +39,6 @@ from pgherd_instance.postgres.replay import beside_original, replay
 from pgherd_instance.postgres.replay_check import ShortReplay
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
-
-logger = logging.getLogger(__name__)
 
 SPACE_FACTOR = 1.2
 """Disk space that a restore needs, relative to the size of the data. Recovery also writes WAL."""
