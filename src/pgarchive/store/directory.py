@@ -17,6 +17,7 @@ from pathlib import Path
 
 from pgarchive.errors import AlreadyStored, Missing, Refused, Unavailable
 from pgarchive.store.interface import CHUNK, Listing, StoredObject
+from pgarchive.system.durability import sync
 
 INCOMING = ".incoming"
 LEFT_BEHIND = 86400.0
@@ -58,7 +59,7 @@ class DirectoryStore:
                     os.fsync(file.fileno())
             with self._errors(name):
                 give_name(temporary, target)
-                _sync_directory(target.parent)
+                sync(target.parent)
         finally:
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(temporary)
@@ -146,7 +147,7 @@ class DirectoryStore:
             self._make_directory(directory.parent)
             with contextlib.suppress(FileExistsError):
                 directory.mkdir(mode=0o700)
-            _sync_directory(directory.parent)
+            sync(directory.parent)
         return directory
 
     def _require_root(self) -> None:
@@ -177,14 +178,6 @@ def _joined(directory: str, name: str) -> str:
 
 def _stored(name: str, state: os.stat_result) -> StoredObject:
     return StoredObject(name, state.st_size, datetime.fromtimestamp(state.st_mtime, UTC))
-
-
-def _sync_directory(directory: Path) -> None:
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def _remove_left_behind(incoming: Path) -> None:

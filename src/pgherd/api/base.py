@@ -34,6 +34,13 @@ class Nullable:
     """Null is accepted and kept apart from absent (``nullable: true`` in the CRD)."""
 
 
+def without_nulls(value: Any) -> Any:
+    """Drop the null values of a map, as an API server does."""
+    if isinstance(value, dict) and None in value.values():
+        return {key: item for key, item in value.items() if item is not None}
+    return value
+
+
 class ApiModel(BaseModel):
     """Frozen, strict, tolerant of unknown keys."""
 
@@ -46,9 +53,7 @@ class ApiModel(BaseModel):
     @classmethod
     def _nulls_are_absent(cls, data: Any) -> Any:
         """Drop nulls as an API server does; fields marked :class:`Nullable` treat null as empty themselves."""
-        if isinstance(data, dict) and None in data.values():
-            return {key: value for key, value in data.items() if value is not None}
-        return data
+        return without_nulls(data)
 
     def __repr_args__(self) -> Iterator[tuple[str | None, Any]]:
         """Only what is set; fields declared with ``repr=False`` may hold secrets and stay out."""

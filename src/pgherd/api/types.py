@@ -14,7 +14,7 @@ from typing import Annotated, Any, Literal, get_args
 from pydantic import AfterValidator, BeforeValidator, Field, SecretStr
 
 from pgherd.api import quantity
-from pgherd.api.base import Schema
+from pgherd.api.base import Schema, without_nulls
 from pgherd.api.faults import DECODING, problem
 from pgjobs.server_versions import LAST_UPDATE, MAJORS
 
@@ -86,13 +86,6 @@ def _integral(value: Any) -> Any:
     return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
-def _without_nulls(value: Any) -> Any:
-    """An API server drops null values of a map."""
-    if isinstance(value, dict) and None in value.values():
-        return {key: item for key, item in value.items() if item is not None}
-    return value
-
-
 def null_is_empty(value: Any) -> Any:
     """Convert null to an empty list (spec api 2.9)."""
     return [] if value is None else value
@@ -109,7 +102,7 @@ Int64 = Annotated[int, BeforeValidator(_integral), Field(ge=-(2**63), le=2**63 -
 Int32 = Annotated[Int64, AfterValidator(_fits_int32), Schema({"format": "int32"})]
 Integer = Annotated[int, BeforeValidator(_integral), Field(ge=-(2**63), le=2**63 - 1)]
 
-WithoutNulls = BeforeValidator(_without_nulls)
+WithoutNulls = BeforeValidator(without_nulls)
 StringMap = Annotated[dict[str, str], WithoutNulls]
 
 _CPU_FIX = "write cores or thousandths of a core, for example 500m or 1.5"

@@ -140,6 +140,14 @@ class Instance:
         return bool(_STOPPED.search(self.annotations.get(PATRONI_STATUS, "")))
 
     @property
+    def has_no_readable_data(self) -> bool:
+        """True if Patroni reports no data, and is not copying any.
+
+        A member with a damaged control file stays in this state, and never reports.
+        """
+        return self.status is not None and (self.status.role, self.status.state) == ("uninitialized", "stopped")
+
+    @property
     def is_leader(self) -> bool:
         return self.member is not None and self.member.is_leader
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import datetime
 
 import aiohttp
@@ -40,14 +40,14 @@ async def read_streams(
     """Ask the replicas. The dead primary is not asked, because that request could only time out."""
     ended = ends.of(pods)
     answers = await member_statuses(http, (pod for pod in pods if pod.metadata.name != primary))
-    return ReplicaStreams(published(pods), ended, answers)
+    return ReplicaStreams(by_their_pods(pods), ended, answers)
 
 
-def published(pods: Sequence[Pod]) -> PatroniCluster:
+def by_their_pods(pods: Iterable[Pod]) -> PatroniCluster:
     """Return the members as they describe themselves on their pods."""
     return view_of_pods({pod.metadata.name: pod.metadata.annotations.get(PATRONI_STATUS, "") for pod in pods})
 
 
 def _state(pod: Pod) -> str:
-    member = published([pod]).member(pod.metadata.name)
+    member = by_their_pods([pod]).member(pod.metadata.name)
     return member.state if member is not None else ""

@@ -10,7 +10,7 @@ import asyncio
 import math
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
@@ -20,7 +20,6 @@ from pgherd.controllers.counters import Found, LastPass
 from pgherd.controllers.postgresql import Controller
 from pgherd.controllers.surveys import Figure
 from pgherd.desired.names import proof_job_name
-from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.key import Key
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.memory_kills import recent_memory_kills
@@ -38,7 +37,7 @@ from pgherd.history.ledger import Origin
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import CRON_JOBS, DEPLOYMENTS, PODS, POSTGRESQLS, STATEFUL_SETS
 from pgherd.observe.manifest import read_status
-from pgherd.patroni.answers import view_of_pods
+from pgherd.observe.replica_streams import by_their_pods
 from pgherd.server.deleted_namespaces import DeletedNamespaces
 
 AT_ONCE = 20
@@ -228,11 +227,6 @@ def _read_cluster(controller: Controller, resource: PostgresqlResource) -> Readi
 def _members(caches: Caches, resource: PostgresqlResource) -> list[Pod]:
     pods = {pod.metadata.name: pod for pod in caches.children(PODS, resource.key)}
     return list(Observed(resource.key, resource, None, {"Pod": pods}).pods)
-
-
-def by_their_pods(members: Iterable[Pod]) -> PatroniCluster:
-    """The cluster as its members describe themselves on their pods."""
-    return view_of_pods({pod.metadata.name: pod.metadata.annotations.get(PATRONI_STATUS, "") for pod in members})
 
 
 def seconds(time: str) -> float | None:

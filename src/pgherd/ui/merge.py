@@ -10,6 +10,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from pgherd.facts.objects.merge_patch import merged
+
 Spec = Mapping[str, Any]
 
 
@@ -25,7 +27,7 @@ class Rebased:
 def rebase(begun: Spec, edited: Spec, present: Spec) -> Rebased:
     """Apply the difference between ``begun`` and ``edited`` to ``present``."""
     changes = merge_patch(begun, edited)
-    spec = _applied(present, changes)
+    spec = merged(dict(present), changes)
     collisions = tuple(
         path
         for path, keys in _leaves(changes)
@@ -45,19 +47,6 @@ def merge_patch(before: Spec, after: Spec) -> dict[str, Any]:
         elif value != previous:
             patch[key] = value
     return patch
-
-
-def _applied(target: Any, patch: Any) -> Any:
-    """Apply a merge patch as the API server does."""
-    if not isinstance(patch, Mapping):
-        return patch
-    result = dict(target) if isinstance(target, Mapping) else {}
-    for key, value in patch.items():
-        if value is None:
-            result.pop(key, None)
-        else:
-            result[key] = _applied(result.get(key), value)
-    return result
 
 
 def _leaves(patch: Spec, above: tuple[str, ...] = ()) -> Iterator[tuple[str, tuple[str, ...]]]:

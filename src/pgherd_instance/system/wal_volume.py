@@ -12,18 +12,16 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import fcntl
 import logging
 import os
 import re
 import shutil
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from pgarchive.system.durability import sync
-from pgherd_instance.system import disk_space, whole_files
+from pgherd_instance.system import disk_space, lock, whole_files
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs.wal_volume import MOUNT, VARIABLE, Stage
 
@@ -59,13 +57,9 @@ class WalVolume:
     def directories(self) -> list[Path]:
         return [entry for entry in self.root.iterdir() if _NAME.match(entry.name)]
 
-    @contextlib.contextmanager
-    def locked(self) -> Iterator[None]:
+    def locked(self) -> contextlib.AbstractContextManager[None]:
         """Exclude other moves and collections, in all processes of the pod."""
-        self.root.mkdir(mode=0o700, exist_ok=True)
-        with (self.root / "lock").open("a") as file:
-            fcntl.flock(file, fcntl.LOCK_EX)
-            yield
+        return lock.locked(self.root / "lock")
 
     def new_directory(self, layout: VolumeLayout) -> Path:
         """Return an unused path. Call it with the lock."""

@@ -22,10 +22,11 @@ from pgherd.facts.objects.metadata import Metadata
 from pgherd.facts.objects.pods import Pod
 from pgherd.facts.observed import NOT_ASKED
 from pgherd.kube.queue import Priority, Queue
+from pgherd.observe.replica_streams import by_their_pods
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.steps import Delete, Step, Wait
 from pgherd.server.cluster_metrics import cluster_families
-from pgherd.server.cluster_readings import Reading, by_their_pods
+from pgherd.server.cluster_readings import Reading
 from pgherd.server.exposition import AT_ONCE, pieces
 from pgherd.server.operator_metrics import durations, queue_families
 from tests.pgherd.plan.worlds import LEADER, STANDBY_LEADER, make_cluster

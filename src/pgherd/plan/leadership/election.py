@@ -12,7 +12,6 @@ from dataclasses import dataclass
 
 from pgherd.facts.admission import awaits_data
 from pgherd.facts.election import election, is_unproven
-from pgherd.facts.instances import Instance
 from pgherd.facts.observed import Observed
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.explain.diagnosis import state, why_missing
@@ -77,16 +76,8 @@ def needs_parallel_start(observed: Observed) -> bool:
     size = found.size if found else len(present) + 1
     last = size if live is None else live.spec.replicas
     missing = max((ordinal for ordinal in range(last) if ordinal not in present), default=-1)
-    is_stuck = found.is_stuck if found else any(map(_has_no_readable_data, observed.instances))
+    is_stuck = found.is_stuck if found else any(one.has_no_readable_data for one in observed.instances)
     return is_stuck and any(one.ordinal < missing and not one.ready for one in observed.instances)
-
-
-def _has_no_readable_data(instance: Instance) -> bool:
-    """True if Patroni reports no data and a stopped server.
-
-    A member with a damaged control file stays in this state, and never reports.
-    """
-    return instance.status is not None and (instance.status.role, instance.status.state) == ("uninitialized", "stopped")
 
 
 def describe_election(observed: Observed) -> str:
@@ -128,7 +119,7 @@ def _why_silent(observed: Observed, name: str) -> str:
     instance = next((one for one in observed.instances if one.name == name), None)
     if instance is None:
         return why_missing(observed) or "it has no pod yet"
-    if _has_no_readable_data(instance):
+    if instance.has_no_readable_data:
         return "it has no readable data; see its log"
     if instance.status is not None and instance.status.role == "uninitialized":
         return "it restores the archive, which may have later commits"

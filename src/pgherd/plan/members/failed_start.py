@@ -39,11 +39,6 @@ def works(instance: Instance) -> bool:
     return instance.is_healthy and instance.ready and bool(instance.started_at) and not instance.trouble
 
 
-def is_empty(instance: Instance) -> bool:
-    """True if the member says that it has no data, and is not copying any."""
-    return instance.status is not None and (instance.status.role, instance.status.state) == ("uninitialized", "stopped")
-
-
 def is_steady(cluster: Cluster, instance: Instance) -> bool:
     """True if the pod is ready, and neither a new liveness probe nor a repeated crash is still to be expected."""
     pod, probe = _pod(cluster.observed, instance), _new_probe(cluster)
@@ -117,7 +112,7 @@ def _obstacle(cluster: Cluster, instance: Instance, pod: Pod) -> str:
     if any(one.is_running and one.kind.replaces_data for one in cluster.observed.operations or ()):
         return ""
     if instance.status is not None:
-        return "its data directory is empty" if is_empty(instance) else ""
+        return "its data directory is empty" if instance.has_no_readable_data else ""
     may_have_joined = instance.role or instance.member or PATRONI_STATUS in instance.annotations
     is_absent = instance.waits_for_store if cluster.context.store.is_etcd else not may_have_joined
     return "its Patroni has not joined the cluster" if is_absent else ""

@@ -28,7 +28,7 @@ from pgherd.plan.databases.passwords import changed_logins
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import is_only_standby
-from pgherd.plan.members.failed_start import is_empty, is_steady, needs_repair
+from pgherd.plan.members.failed_start import is_steady, needs_repair
 from pgherd.plan.members.new_standby import is_becoming_synchronous
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.plan import Blocked
@@ -161,7 +161,7 @@ def _obstacle(cluster: Cluster, chosen: Instance, outdated_pods: Mapping[str, st
 
 
 def _waits_without_data(instance: Instance) -> bool:
-    return is_empty(instance) or _waits_to_recover(instance)
+    return instance.has_no_readable_data or _waits_to_recover(instance)
 
 
 def _waits_to_recover(instance: Instance) -> bool:

@@ -28,7 +28,7 @@ from pgherd.facts.observed import Children, Observed
 from pgherd.facts.reports.replica_streams import ReplicaStreams
 from pgherd.facts.store import Store, StoreKind
 from pgherd.observe.patroni_state import read_patroni_state
-from pgherd.observe.replica_streams import StreamEnds, published
+from pgherd.observe.replica_streams import StreamEnds, by_their_pods
 from pgherd.patroni.answers import member_status
 from pgherd.plan.leadership.dead_leader import plan_dead_leader
 from pgherd.plan.store_steps import ReleaseInEtcd
@@ -96,7 +96,7 @@ def evidence(*reports: tuple[str, Any], primary: Any = PRIMARY, answer: Any = CA
         before, replica = replica, publishing("acid-a-1", status)
         ends.note(before, replica, datetime.fromisoformat(time))
     pods = [publishing("acid-a-0", primary), replica]
-    return ReplicaStreams(published(pods), ends.of(pods), {"acid-a-1": member_status(answer)} if answer else {})
+    return ReplicaStreams(by_their_pods(pods), ends.of(pods), {"acid-a-1": member_status(answer)} if answer else {})
 
 
 STANDBY = pod("acid-a-1", RUNS)
