@@ -10,13 +10,31 @@ from typing import Any
 from patroni import global_config
 
 from pgherd_instance.config.access_rules import KEY, RuleSources
-from pgherd_instance.patroni.stalled_replicas import Stalls
 from pgherd_instance.system.patching import Original, wrap
 from pgjobs import PROTOCOL, PROTOCOL_TAG
 from pgjobs.access_rules import TAG
 from pgjobs.member_settings import ACCESS_RULES, CERTIFICATE_ROLES, KNOWS_TAG, SECTION, SYNCHRONOUS_TIMEOUT, ZONES
 
 logger = logging.getLogger(__name__)
+
+
+class Stalls:
+    """Finds the replicas that hold up commits: it remembers since when each has been behind without progress.
+
+    No setting does this. A short ``wal_sender_timeout`` would also disconnect logical consumers and base backups, and
+    physical replication ignores the settings of its role. ``maximum_lag_on_syncnode`` counts bytes, and waiting clients
+    write none.
+    """
+
+    def __init__(self) -> None:
+        self._since: dict[tuple[str, int], float] = {}
+
+    def measure(self, flushed: Mapping[str, int], primary: int, now: float) -> dict[str, float]:
+        """Return the seconds without progress of each replica that is behind. Positions are in bytes."""
+        behind = [(name, position) for name, position in flushed.items() if position < primary]
+        self._since = {stall: self._since.get(stall, now) for stall in behind}
+        return {name: now - since for (name, _), since in self._since.items()}
+
 
 _STALLS = Stalls()
 
