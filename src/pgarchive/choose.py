@@ -15,8 +15,9 @@ from datetime import UTC, datetime
 from pgarchive.contents import Branch, Contents, Run
 from pgarchive.history import TICK
 from pgarchive.locate import LATEST, Refusal, locate, periods
-from pgarchive.names import Timeline, format_lsn
+from pgarchive.names import Timeline
 from pgarchive.sentinel import Backup
+from pgjobs.values import format_lsn
 
 NO_BACKUP_YET = Refusal("the cluster's latest data has no backup yet", "name a time, or wait for that backup")
 

@@ -15,9 +15,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from pgarchive.names import format_lsn
 from pgarchive.sentinel import Backup
 from pgarchive.system import json_stream
+from pgjobs.values import format_lsn
 
 _RELATION = re.compile(r"(?:base|pg_tblspc)/.*?(?:INCREMENTAL\.)?\d+(?:\.\d+)?")
 """Main forks of tables and indexes, the only files that increments of WAL-G's form may change."""

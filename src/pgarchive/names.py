@@ -1,8 +1,7 @@
 """Names in an archive: LSNs, segments, timelines and base backups.
 
-Pure. A position in the WAL (LSN) is an integer, as in the archive's JSON; ``parse_lsn`` and ``format_lsn`` know
-PostgreSQL's text form. The size of a segment is a property of the cluster (``initdb --wal-segsize``), so nothing here
-assumes 16 MB unless its caller does.
+Pure. A position in the WAL (LSN) is an integer, as in the archive's JSON. The size of a segment is a property of
+the cluster (``initdb --wal-segsize``), so nothing here assumes 16 MB unless its caller does.
 """
 
 from __future__ import annotations
@@ -10,6 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+
+from pgjobs.values import parse_lsn
 
 STATE_DIRECTORY = "archiver"
 """Local directory next to the data directory, for prefetched WAL, notes and the backup request."""
@@ -23,18 +24,6 @@ SEGMENT_SIZE = 16 * 1024 * 1024
 _SEGMENT = re.compile(r"[0-9A-F]{24}")
 _WAL_FILE = re.compile(r"[0-9A-F]{8}\.history|[0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup)?")
 _BACKUP = re.compile(r"base_(?P<start>[0-9A-F]{24})(?:_D_(?P<parent>[0-9A-F]{24})|_(?P<offset>[0-9A-F]{8}))?")
-
-
-def parse_lsn(text: str) -> int:
-    """``0/30020F0`` → 50340080. Raises ValueError."""
-    high, slash, low = text.partition("/")
-    if not slash:
-        raise ValueError(f"{text!r} is not a position in the WAL, such as 0/30020F0")
-    return int(high, 16) << 32 | int(low, 16)
-
-
-def format_lsn(lsn: int) -> str:
-    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
 
 
 def is_wal_file(name: str) -> bool:

@@ -12,7 +12,7 @@ from datetime import UTC
 from pathlib import Path
 
 from pgarchive.choose import Choice, Target
-from pgarchive.names import format_lsn
+from pgjobs.values import format_lsn
 
 TARGETS = (
     "recovery_target",

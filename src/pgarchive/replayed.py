@@ -15,11 +15,12 @@ from pgarchive.catalog import Found
 from pgarchive.choose import Choice, Impossible, Target
 from pgarchive.contents import Contents
 from pgarchive.errors import Missing
-from pgarchive.names import Segment, format_lsn
+from pgarchive.names import Segment
 from pgarchive.target_search import find, find_in_surveyed
 from pgarchive.wal_reader import WalReader
 from pgarchive.wal_records import FIRST_RECORD, PAGE
 from pgjobs.keys import SHORT_REPLAY
+from pgjobs.values import format_lsn
 
 
 def is_short(found: Found, end: int) -> bool:

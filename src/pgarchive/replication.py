@@ -14,8 +14,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from psycopg import pq
 from psycopg.conninfo import make_conninfo
 
-from pgarchive.names import parse_lsn
 from pgarchive.server import ServerError, refusal
+from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 

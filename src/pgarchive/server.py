@@ -13,9 +13,10 @@ from dataclasses import dataclass
 import psycopg
 
 from pgarchive.errors import ArchiveError
-from pgarchive.names import Segment, Timeline, history_file, parse_lsn
+from pgarchive.names import Segment, Timeline, history_file
 from pgarchive.sentinel import Tablespace
 from pgjobs.session_options import USUAL_DEFAULTS
+from pgjobs.values import parse_lsn
 
 _LABEL_TIMELINE = re.compile(r"^START TIMELINE: (\d+)$", re.MULTILINE)
 _RENAMED_IN = 150000

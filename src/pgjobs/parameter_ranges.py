@@ -6,8 +6,8 @@ import math
 import re
 from typing import NamedTuple
 
-_SIZES = {"B": 1, "kB": 2**10, "8kB": 2**13, "MB": 2**20, "GB": 2**30, "TB": 2**40}
-_TIMES = {"us": 1, "ms": 10**3, "s": 10**6, "min": 60 * 10**6, "h": 3600 * 10**6, "d": 86400 * 10**6}
+from pgjobs.values import BYTES, MICROSECONDS
+
 _DECIMAL = re.compile(r"([-+]?(?!0\d)(?>\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?) *+([a-zA-Z]*)")
 """A leading zero makes a number octal."""
 
@@ -32,7 +32,7 @@ class Definition(NamedTuple):
             return None
         number, unit = float(match[1]), match[2]
         if unit:
-            factors = _SIZES if self.unit in _SIZES else _TIMES
+            factors = BYTES if self.unit in BYTES else MICROSECONDS
             if unit not in factors or self.unit not in factors:
                 return None
             number = number * factors[unit] / factors[self.unit]

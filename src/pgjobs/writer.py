@@ -16,6 +16,8 @@ from collections.abc import Mapping
 from itertools import pairwise
 from typing import Any, NamedTuple
 
+from pgjobs.values import format_lsn, parse_lsn
+
 PARAMETER = "pgherd.writer"
 SILENCE = 90
 """Seconds without a sign of life after which a source counts as lost. A failover or a restart takes less."""
@@ -75,8 +77,8 @@ class Position(NamedTuple):
 def position_of(identifier: str, timeline: int, lsn: str, history: str) -> Position:
     """Parse the answer to ``IDENTIFY_SYSTEM``, and the history file of its timeline."""
     lines = re.findall(r"^\s*(\d+)\s+([0-9A-F]+/[0-9A-F]+)", history, re.MULTILINE)
-    ancestors = tuple((int(parent), _parse_lsn(left_at)) for parent, left_at in lines)
-    return Position(int(identifier), timeline, _parse_lsn(lsn), ancestors)
+    ancestors = tuple((int(parent), parse_lsn(left_at)) for parent, left_at in lines)
+    return Position(int(identifier), timeline, parse_lsn(lsn), ancestors)
 
 
 def fork_of(one: Position, other: Position) -> End:
@@ -89,15 +91,6 @@ def fork_of(one: Position, other: Position) -> End:
         if own != theirs:
             break
     return fork
-
-
-def format_lsn(lsn: int) -> str:
-    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
-
-
-def _parse_lsn(text: str) -> int:
-    high, _, low = text.partition("/")
-    return int(high, 16) << 32 | int(low, 16)
 
 
 class Record(NamedTuple):
@@ -178,12 +171,6 @@ def version(configuration: Mapping[str, Any]) -> str:
     fields = record and [getattr(record, name) for name in _VERSIONED]
     content = json.dumps([configuration.get("standby_cluster") or None, fields], sort_keys=True)
     return hashlib.sha256(content.encode()).hexdigest()[:16]
-
-
-def are_partners(one: str, its_record: Record | None, other: str, other_record: Record | None) -> bool:
-    """True if the clusters with these UIDs have the same data, because one follows the other or has done so."""
-    sides = ((one, its_record, other), (other, other_record, one))
-    return any(record and (record.cluster, record.partner) == (owner, partner) for owner, record, partner in sides)
 
 
 class Successor(NamedTuple):

@@ -13,8 +13,8 @@ import pytest
 from pgarchive import recovery, target_search
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
-from pgarchive.names import parse_lsn
 from pgarchive.restore import restore
+from pgjobs.values import parse_lsn
 from tests.pgarchive.databases import Database, place, restore_command
 
 ROOT = Path(__file__).parent / "walg"

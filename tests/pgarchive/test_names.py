@@ -4,14 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from pgarchive.names import BackupName, Segment, Timeline, format_lsn, is_wal_file, parse_lsn
+from pgarchive.names import BackupName, Segment, Timeline, is_wal_file
+from pgjobs.values import parse_lsn
 
 MB = 1 << 20
-
-
-def test_a_position_is_read_and_written_as_postgresql_does() -> None:
-    assert parse_lsn("2/30020F0") == 2 * 2**32 + 0x30020F0
-    assert format_lsn(2 * 2**32 + 0x30020F0) == "2/30020F0"
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,6 @@ from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.stop import position_before
 from pgarchive.catalog import Directory, Found, read_catalog
 from pgarchive.choose import Impossible, Target
-from pgarchive.names import format_lsn
 from pgarchive.restore import restore
 from pgarchive.wal import open_archive
 from pgarchive.wal_records import PAGE
@@ -28,6 +27,7 @@ from pgherd_instance.jobs.promotion import replay_to_end
 from pgherd_instance.postgres import recovery_report
 from pgherd_instance.postgres.replay_check import ReplayCheck
 from pgherd_instance.system.volume import VolumeLayout
+from pgjobs.values import format_lsn
 from tests.pgarchive.databases import Database, place, restore_command
 from tests.pgarchive.pasts import Past, lost_after
 from tests.pgarchive.servers import MAJOR, Pod

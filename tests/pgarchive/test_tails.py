@@ -25,9 +25,10 @@ from pgarchive.backup import backup
 from pgarchive.choose import Target, all_windows
 from pgarchive.errors import Damaged, Missing, Unavailable
 from pgarchive.expiry import removal, retention
-from pgarchive.names import Segment, format_lsn
+from pgarchive.names import Segment
 from pgarchive.restore import restore
 from pgarchive.wal_records import PAGE, last_record
+from pgjobs.values import format_lsn
 from tests.pgarchive.databases import place, source
 from tests.pgarchive.servers import MAJOR, Pod, initialise
 from tests.support.host.polling import eventually

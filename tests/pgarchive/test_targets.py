@@ -24,9 +24,10 @@ from pgarchive.backup.full import Options
 from pgarchive.choose import Impossible, Target, all_windows
 from pgarchive.contents import Contents
 from pgarchive.history import TICK
-from pgarchive.names import Segment, parse_lsn
+from pgarchive.names import Segment
 from pgarchive.restore import restore
 from pgarchive.survey import survey
+from pgjobs.values import parse_lsn
 from tests.pgarchive.databases import Database, Source, place, restore_command, source
 from tests.support.host.polling import eventually
 from tests.support.suite.tiers import is_exhaustive

@@ -9,7 +9,6 @@ from pgjobs.writer import (
     End,
     Position,
     Record,
-    are_partners,
     as_patch,
     lost_at,
     parse,
@@ -56,12 +55,6 @@ def test_an_end_is_reached_only_within_the_same_history(end: End, is_reached: bo
 def test_a_history_file_names_the_ancestors() -> None:
     history = "1\t0/3000060\tno recovery target specified\n\n2\t1/A0\tbefore 2027-01-01 1/2\n"
     assert position_of("7", 3, "1/B0", history) == Position(7, 3, 0x1000000B0, ((1, 0x3000060), (2, 0x1000000A0)))
-
-
-def test_a_copied_record_makes_no_partner() -> None:
-    record = Record("b", partner="a")
-    assert are_partners("a", None, "b", record)
-    assert not are_partners("a", None, "copy", record)
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ from typing import Any
 from pgarchive.archiver.wal_directory import READY
 from pgarchive.names import STATE_DIRECTORY
 from pgarchive.system.durability import write_whole
+from pgjobs.values import format_time
 
 TROUBLE = "trouble.json"
 _STEP = timedelta(minutes=10)
@@ -25,9 +26,9 @@ def note(data: Path, problem: object) -> None:
     file = data.parent / STATE_DIRECTORY / TROUBLE
     previous = read(data)
     now = datetime.now(UTC)
-    trouble = {"since": previous.get("since") or _text(now), "problem": str(problem)}
+    trouble = {"since": previous.get("since") or format_time(now), "problem": str(problem)}
     if full := full_at(data, now):
-        trouble["full"] = _text(full)
+        trouble["full"] = format_time(full)
     if trouble != previous:
         file.parent.mkdir(parents=True, exist_ok=True)
         write_whole(file, json.dumps(trouble))
@@ -65,7 +66,3 @@ def full_at(data: Path, now: datetime) -> datetime | None:
     # Round distant estimates more coarsely.
     step = max(_STEP.total_seconds(), seconds // 10)
     return datetime.fromtimestamp((now.timestamp() + seconds) // step * step, UTC)
-
-
-def _text(time: datetime) -> str:
-    return time.strftime("%Y-%m-%dT%H:%M:%SZ")

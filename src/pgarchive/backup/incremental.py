@@ -26,11 +26,12 @@ from pgarchive.backup.ledger import Packed
 from pgarchive.codec import tar
 from pgarchive.codec.compression import Piece
 from pgarchive.data_directory import CONTROL, is_left_out
-from pgarchive.names import BackupName, Segment, format_lsn
+from pgarchive.names import BackupName, Segment
 from pgarchive.replication import BaseBackup, ReplicationConnection
 from pgarchive.sentinel import Backup, Content, Parent
 from pgarchive.server import Identity, Stopped, tablespaces
 from pgarchive.store import CHUNK
+from pgjobs.values import format_lsn
 
 LABELS = ("backup_label", "tablespace_map")
 _REFERENCE = b"INCREMENTAL FROM"

@@ -13,9 +13,9 @@ import time
 import psycopg
 
 from pgarchive import server
-from pgarchive.names import parse_lsn
 from pgarchive.server import ServerError
 from pgarchive.system.stall import StallLimit
+from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 

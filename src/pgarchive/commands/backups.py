@@ -141,7 +141,7 @@ def target_of(options: argparse.Namespace) -> Target:
     """Parse the recovery target. Raises ConfigurationError for an invalid LSN or a time without a zone."""
     from pgarchive.choose import Target
     from pgarchive.errors import ConfigurationError
-    from pgarchive.names import parse_lsn
+    from pgjobs.values import parse_lsn
 
     try:
         return Target(
@@ -209,7 +209,7 @@ def described(archive: Archive) -> list[Mapping[str, Any]]:
 def describe(backup: Backup) -> Mapping[str, Any]:
     """Describe a backup for JSON output. LSNs use PostgreSQL's format; sizes are in bytes."""
     from pgarchive import data_size
-    from pgarchive.names import format_lsn
+    from pgjobs.values import format_lsn
 
     return {
         "name": backup.name,
@@ -258,7 +258,7 @@ def _windows(archive: Archive, timeline: int | None) -> Sequence[Window]:
 
 def describe_window(window: Window) -> Mapping[str, str]:
     """Describe a recovery window for JSON output."""
-    from pgarchive.names import format_lsn
+    from pgjobs.values import format_lsn
 
     return {
         "start": window.start.isoformat(),

@@ -116,10 +116,11 @@ def backup_list(options: argparse.Namespace, variables: Mapping[str, str]) -> in
 def _entry(backup: Backup, detail: bool) -> Mapping[str, Any]:
     from pgarchive import sentinel
     from pgarchive.names import BackupName
+    from pgjobs.values import format_time
 
     entry = {
         "backup_name": backup.name,
-        "time": f"{backup.finished:%Y-%m-%dT%H:%M:%SZ}",
+        "time": format_time(backup.finished),
         "wal_file_name": BackupName.parse(backup.name).start,
         "storage_name": "default",
     }

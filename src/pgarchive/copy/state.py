@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from pgarchive.system.durability import write_whole
+from pgjobs.values import format_time
 
 VARIABLE = "PGARCHIVE_COPY"
 """Variable of the first archive. It names the directory with the copy's variables."""
@@ -26,7 +27,6 @@ OVERDUE = 3 * 3600
 FOLLOWER, HEARTBEAT, COMPARISON = "follower", "heartbeat", "comparison"
 NOT_COMPARED = "the stores were not compared recently"
 KILLED = "the last comparison of the stores was killed or has crashed; see the leader's log"
-_TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 
 class Reach(NamedTuple):
@@ -157,7 +157,7 @@ class State:
         elif reach and lag < USUAL_LAG:
             facts["within"] = USUAL_LAG
         elif reach:
-            facts["behind"] = datetime.fromtimestamp(reach.until, UTC).strftime(_TIME)
+            facts["behind"] = format_time(datetime.fromtimestamp(reach.until, UTC))
         is_overdue = min(_age(self._contents), _age(self.leading)) > OVERDUE
         is_failing = LATE < _age(self._directory / f"{COMPARISON}-failing") < float("inf")
         facts["late"] = lag > LATE or is_failing or is_overdue

@@ -28,10 +28,11 @@ import psycopg
 from pgarchive import server
 from pgarchive.data_directory import CONTROL, EMPTY_DIRECTORIES, selected
 from pgarchive.increment import PAGE
-from pgarchive.names import Timeline, format_lsn, history_file, parse_lsn
+from pgarchive.names import Timeline, history_file
 from pgarchive.server import ServerError
 from pgarchive.system.durability import sync, sync_tree
 from pgarchive.system.progress import Progress
+from pgjobs.values import format_lsn, parse_lsn
 
 Session = psycopg.Connection[tuple[Any, ...]]
 

@@ -16,6 +16,7 @@ from pgherd.kube.resources import SECRETS, Ref
 from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import CERTIFICATE_HOSTS, RENEW_AFTER
+from pgjobs.values import format_time
 
 VALID = timedelta(days=90)
 AUTHORITY_VALID = timedelta(days=3650)
@@ -31,7 +32,7 @@ async def make_certificate(kube: Kube, step: MakeCertificate) -> None:
         more[KEY_FOR_JDBC] = Secret("".join(pair.key.reveal().splitlines()[1:-1]))
     else:
         pair = await make_pair(step.hosts[0], server_extensions(step.hosts), VALID, authority)
-    due = (datetime.now(UTC) + RENEWED).strftime("%Y-%m-%dT%H:%M:%SZ")
+    due = format_time(datetime.now(UTC) + RENEWED)
     marks = {RENEW_AFTER: due, CERTIFICATE_HOSTS: ",".join(step.hosts)}
     manifest = _with(step.secret, pair, more)
     manifest["metadata"]["annotations"] = {**manifest["metadata"].get("annotations", {}), **marks}

@@ -20,6 +20,7 @@ from pgherd.plan.operations.cancellation import release_operation
 from pgherd.plan.operations.steps import CreateOperation, ForOperation, ProtectOperation, RequestBackup
 from pgherd.plan.steps import Step
 from pgjobs import REQUEST_BACKUP, Request
+from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
 
@@ -70,7 +71,7 @@ async def run_for(clients: Clients, step: ForOperation, run: Callable[[Step], Aw
     except PatroniError as refusal:
         if step.is_retried:
             raise
-        now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+        now = format_time(datetime.now(UTC))
         status = {"phase": str(Phase.FAILED), "message": str(refusal), "completionTime": now}
         try:
             ref = POSTGRES_OPERATIONS.at(step.namespace, step.operation)

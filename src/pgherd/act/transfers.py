@@ -25,6 +25,7 @@ from pgherd.plan.operations.steps import AbandonTransfer, RedirectSecrets, RunTr
 from pgjobs import ABANDON_TRANSFER, TRANSFER, Phase, Report, annotation_of, earlier_reports
 from pgjobs.keys import REDIRECT, REDIRECT_DATABASES
 from pgjobs.transfer import Stage, TransferRequest
+from pgjobs.values import format_time
 
 STARTED_WITHIN = 60.0
 ABANDONED_WITHIN = 45.0
@@ -74,7 +75,7 @@ async def _start(kube: Kube, step: RunTransfer) -> None:
             problem = str(error)
         else:
             return
-    at = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    at = format_time(datetime.now(UTC))
     report = earlier_reports.encode(
         TRANSFER, Report(id=step.request.token, phase=Phase.UNSTARTED, message=problem, at=at)
     )

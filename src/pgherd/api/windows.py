@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from typing import Literal
 
 WindowOperation = Literal["upgrade", "node_departure", "rolling_update", "restart", "pooler_update"]
@@ -69,12 +69,3 @@ def is_open(windows: Sequence[Window], when: datetime) -> bool:
 def next_opening(windows: Sequence[Window], when: datetime) -> datetime:
     """The time itself while a window is open, else the earliest next start."""
     return when if is_open(windows, when) else min(window.next_start(when) for window in windows)
-
-
-def read_opening(annotation: str) -> datetime | None:
-    """Return the time in :data:`~pgjobs.keys.MAINTENANCE_UNTIL`, in UTC. None if it is invalid or has no time zone."""
-    try:
-        when = datetime.fromisoformat(annotation)
-    except ValueError:
-        return None
-    return when.astimezone(UTC) if when.tzinfo is not None else None

@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from pgjobs.keys import CONTROLLER
+from pgjobs.values import parse_time
 
 Object = Mapping[str, Any]
 
@@ -34,10 +35,9 @@ def conditions_of(obj: Object) -> dict[str, Object]:
 
 def age(timestamp: str) -> str:
     """Time since the timestamp in kubectl's format: ``45s``, ``12m``, ``3h12m``, ``5d``."""
-    try:
-        seconds = max(0, int((datetime.now(UTC) - datetime.fromisoformat(timestamp)).total_seconds()))
-    except ValueError:
+    if (time := parse_time(timestamp)) is None:
         return timestamp
+    seconds = max(0, int((datetime.now(UTC) - time).total_seconds()))
     if seconds < 120:
         return f"{seconds}s"
     minutes, hours, days = seconds // 60, seconds // 3600, seconds // 86400

@@ -32,6 +32,7 @@ from pgherd.kube.events import NORMAL, WARNING, Recorder
 from pgherd.kube.informer import Informer, Timing
 from pgherd.kube.store import Change, Store
 from pgherd.planning.options import AT_START, differing
+from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
 
@@ -208,7 +209,7 @@ def status_of(verdict: ConfigurationVerdict, view: View, previous: Mapping[str, 
         "status": word,
         "reason": str(verdict.reason),
         "message": verdict.message,
-        "lastTransitionTime": since or datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
+        "lastTransitionTime": since or format_time(datetime.now(UTC)),
         "observedGeneration": view.metadata.generation,
     }
     return {"observedGeneration": view.metadata.generation, "conditions": [condition]}

@@ -33,6 +33,7 @@ from pgherd.plan.status.derive import Status, derive_status, same
 from pgherd.plan.status.evidence import Gaps, bridged
 from pgherd.plan.steps import Step
 from pgherd.planning.passes import PlannedPass, is_deleting
+from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
 steps_logger = logging.getLogger("pgherd.controllers.postgresql")
@@ -151,7 +152,7 @@ def _news(
         return None, [], {}  # it will be gone in a moment
     previous = read_status(resource)
     facts = replace(planned.account(failures), failed_steps=failed_steps)
-    status = derive_status(facts, datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
+    status = derive_status(facts, format_time(datetime.now(UTC)))
     only_waits = not planned.plan.effects and not planned.plan.blocked
     status, gaps = bridged(status, previous, gaps, time.monotonic(), only_waits=only_waits)
     if same(previous, status):

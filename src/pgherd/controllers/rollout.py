@@ -12,7 +12,6 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.windows import read_opening
 from pgherd.errors import NotFound
 from pgherd.facts.key import Key
 from pgherd.facts.objects.postgresql import PostgresqlResource
@@ -26,6 +25,7 @@ from pgherd.lanes import computed
 from pgherd.plan.rollout_slots import needs_rollout_slot
 from pgherd.planning.passes import PlannedPass, is_deleting
 from pgjobs.keys import MAINTENANCE_UNTIL, ROLLOUT_SLOT
+from pgjobs.values import format_time, parse_time
 
 
 @dataclass
@@ -65,7 +65,7 @@ class Rollout:
         if needed and ROLLOUT_SLOT not in resource.metadata.annotations:
             self._begun.add(observed.key)
             try:
-                await self._annotate(observed.key, datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
+                await self._annotate(observed.key, format_time(datetime.now(UTC)))
                 self._marked.add(observed.key)
             finally:
                 self._begun.discard(observed.key)
@@ -111,5 +111,5 @@ class Rollout:
 
 def _goes_at_once(resource: PostgresqlResource) -> bool:
     """True if no slot is needed: the manifest changed, or the user ran ``pgherd now``."""
-    until = read_opening(resource.metadata.annotations.get(MAINTENANCE_UNTIL, ""))
+    until = parse_time(resource.metadata.annotations.get(MAINTENANCE_UNTIL))
     return resource.is_changing or (until is not None and datetime.now(UTC) < until)

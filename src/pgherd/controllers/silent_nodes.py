@@ -29,6 +29,7 @@ from pgherd.kube.heartbeats import Heartbeats
 from pgherd.kube.resources import PODS, POSTGRESQLS
 from pgherd.observe.reachability import reachable
 from pgherd.plan.silent_pods import Suspicion, suspicions
+from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
 
@@ -99,6 +100,6 @@ class SilentNodes:
 def _not_ready(pod: Pod, why: str) -> list[dict[str, object]]:
     """Return a JSON patch, because a merge patch would replace all conditions."""
     index = [condition.type for condition in pod.status.conditions].index("Ready")
-    now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    now = format_time(datetime.now(UTC))
     condition = {"type": "Ready", "status": "False", "reason": REASON, "message": why, "lastTransitionTime": now}
     return [{"op": "replace", "path": f"/status/conditions/{index}", "value": condition}]

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from pgjobs.keys import CERTIFICATE_HOSTS, RENEW_AFTER
+from pgjobs.values import parse_time
 
 CHAIN, KEY, AUTHORITIES = "tls.crt", "tls.key", "ca.crt"
 """Keys of the Secret, as in every one of type ``kubernetes.io/tls``."""
@@ -19,10 +20,9 @@ def due(annotations: Mapping[str, str], hosts: Sequence[str], now: datetime) -> 
     if annotations.get(CERTIFICATE_HOSTS) != ",".join(hosts):
         return "it is for other names"
     renew_after = annotations.get(RENEW_AFTER, "")
-    try:
-        return f"renewal has been due since {renew_after}" if datetime.fromisoformat(renew_after) <= now else ""
-    except (ValueError, TypeError):
+    if (time := parse_time(renew_after)) is None:
         return "it has no renewal date"
+    return f"renewal has been due since {renew_after}" if time <= now else ""
 
 
 @dataclass(frozen=True)

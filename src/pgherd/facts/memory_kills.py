@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterable
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 
 from pgherd.facts.objects.pods import Pod
+from pgjobs.values import parse_time
 
 REPORTED_FOR = timedelta(minutes=3)
 """Long enough for the alert PostgresSlow."""
@@ -18,9 +18,8 @@ def memory_kills(pods: Iterable[Pod]) -> dict[str, datetime]:
     for pod in pods:
         status = pod.container("postgres")
         ended = status and (status.state.terminated or status.last_state.terminated)
-        if ended and ended.reason == "OOMKilled":
-            with contextlib.suppress(ValueError):
-                kills[pod.metadata.name] = datetime.fromisoformat(ended.finished_at or "").astimezone(UTC)
+        if ended and ended.reason == "OOMKilled" and (time := parse_time(ended.finished_at)):
+            kills[pod.metadata.name] = time
     return kills
 
 

@@ -14,7 +14,7 @@ from typing import Any
 
 from pgherd.facts.store import IN_CONFIG_MAPS, IN_ENDPOINTS, Store
 from pgherd.facts.unknown import Unknown
-from pgjobs.writer import format_lsn
+from pgjobs.values import format_lsn
 
 NO_CONFIGURATION = Unknown("Patroni has not written its configuration yet")
 

@@ -9,19 +9,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 
 from pgherd.facts.objects.view import View
 from pgjobs.keys import CLONE_LIFETIME, CLONE_REFRESH, CLONE_UNTIL, CREATED_FOR_CLONE
+from pgjobs.values import parse_time
 
 
 def expiry_of(annotations: Mapping[str, str]) -> datetime | None:
     """Return the expiry time in UTC; None if it is absent, invalid or has no time zone."""
-    try:
-        when = datetime.fromisoformat(annotations.get(CLONE_UNTIL, ""))
-    except ValueError:
-        return None
-    return when.astimezone(UTC) if when.tzinfo is not None else None
+    return parse_time(annotations.get(CLONE_UNTIL))
 
 
 def lifetime_of(annotations: Mapping[str, str]) -> timedelta | None:

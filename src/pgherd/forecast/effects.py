@@ -86,6 +86,7 @@ from pgjobs.keys import (
 )
 from pgjobs.reporting import report_of
 from pgjobs.transfer import Stage, TransferResult
+from pgjobs.values import format_time
 
 PATRONI_DEFAULTS = {
     "max_connections": "100",
@@ -227,7 +228,7 @@ def _back_up(world: World, step: RequestBackup) -> None:
         return
     patroni = world.observed.patroni
     if isinstance(patroni, PatroniCluster):
-        now = {"backup": world.now.strftime("%Y-%m-%dT%H:%M:%SZ")}
+        now = {"backup": format_time(world.now)}
         members = tuple(
             replace(member, tags={**member.tags, TAG: {**(member.tags.get(TAG) or {}), **now}})
             for member in patroni.members

@@ -24,6 +24,7 @@ from pgherd.history.ledger import Cause, Ledger, Origin
 from pgherd.history.requests import cause_of
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.plan import Plan
+from pgjobs.values import parse_time
 
 HIDDEN = "…"
 """Placeholder for a value that may be secret."""
@@ -62,8 +63,7 @@ def causes_of(ledger: Ledger, resource: PostgresqlResource, plan: Plan, news: Ne
         causes.append(Cause(Origin.MANIFEST, changes, *writer, note="" if changes else NOT_SHOWN, edits=edits))
     elif not ledger.entries and msgspec.json.decode(resource.status) in (None, "", {}, UNPROCESSED):
         created = resource.metadata.creation_timestamp
-        at = datetime.fromisoformat(created) if created else None
-        causes.append(Cause(Origin.CREATION, at=at, edits=(creation_of(fields(resource.spec)),)))
+        causes.append(Cause(Origin.CREATION, at=parse_time(created), edits=(creation_of(fields(resource.spec)),)))
     if news.first and ledger.settings and (changes := compare("", ledger.settings, news.settings)):
         causes.append(Cause(Origin.CONFIGURATION, changes))
     return tuple(causes)

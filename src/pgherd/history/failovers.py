@@ -13,7 +13,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 
 import msgspec
 
@@ -21,6 +21,7 @@ from pgherd.facts.objects.differences import Difference
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import PatroniState
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin
+from pgjobs.values import parse_time
 
 NO_CHANGE = "[]"
 _RESTART = "RestartMember"
@@ -120,8 +121,7 @@ def read_changes(text: str) -> tuple[TimelineChange, ...]:
 
 
 def _read(timeline: int, _position: int, _reason: str, at: str = "", leader: str = "") -> TimelineChange:
-    timestamp = datetime.fromisoformat(at) if at else None
-    return TimelineChange(timeline + 1, timestamp and timestamp.astimezone(UTC), leader)
+    return TimelineChange(timeline + 1, parse_time(at), leader)
 
 
 def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime) -> Ledger:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from datetime import UTC, datetime
 
 from pgherd.fields.operation_kinds import KINDS, UNKNOWN
 from pgherd.history.ledger import Edit, Request
+from pgjobs.values import format_time, parse_time
 
 _IRREGULAR = {"set": "set", "reset": "reset", "run": "ran", "wake": "woke"}
 
@@ -33,10 +33,8 @@ def of_edit(edit: Edit) -> str:
 
 def _as_of(target: str) -> str:
     """Name a clone's point in time, unless it is the latest."""
-    try:
-        return f" as of {datetime.fromisoformat(target).astimezone(UTC):%Y-%m-%dT%H:%M:%SZ}"
-    except (ValueError, OverflowError):
-        return ""
+    time = parse_time(target)
+    return f" as of {format_time(time)}" if time else ""
 
 
 def of_request(request: Request) -> str:

@@ -24,6 +24,7 @@ from pgherd.errors import AlreadyExists, NotFound, PgherdError
 from pgherd.facts.objects.shared_objects import ObjectReference
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import EVENTS
+from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
 
@@ -200,4 +201,4 @@ def _namespace(event: RecordedEvent) -> str:
 
 
 def _wall_clock() -> str:
-    return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return format_time(datetime.now(UTC))

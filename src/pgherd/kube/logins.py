@@ -17,6 +17,7 @@ from pgherd.errors import PgherdError
 from pgherd.kube.api_server import load_certificate
 from pgherd.kube.exec_plugin import Plugin
 from pgherd.kube.kubeconfig import Context, Entry
+from pgjobs.values import parse_time
 
 FILES_LAST = timedelta(minutes=2)
 """Time after which a token's file counts as outdated, because such files are rotated."""
@@ -67,11 +68,10 @@ async def _from_plugin(plugin: Plugin) -> Grant:
     certificate, key = status.text("clientCertificateData"), status.text("clientKeyData")
     if not (status.has("token") or certificate):
         raise status.error("token", "is missing, and so is a certificate", "run the plugin to see why")
-    try:
-        expiry = status.text("expirationTimestamp")
-        expires = datetime.fromisoformat(expiry).astimezone(UTC) if expiry else None
-    except ValueError:
-        raise status.error("expirationTimestamp", "is no time of RFC 3339", "update the plugin") from None
+    expiry = status.text("expirationTimestamp")
+    expires = parse_time(expiry)
+    if expiry and expires is None:
+        raise status.error("expirationTimestamp", "is no time of RFC 3339", "update the plugin")
     pair = _pair(status, "clientCertificateData", certificate.encode(), key.encode())
     return Grant(_bearer(status, "token", status.text("token")), pair, expires)
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 from pgherd.facts.objects.view import View
@@ -27,6 +26,7 @@ from pgherd.facts.store import IN_ENDPOINTS
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
 from pgjobs.keys import ARCHIVED_END, COPY_OF, LOCK_VERSION, UNKNOWN_WAL_END, WAL_END
+from pgjobs.values import parse_time
 from pgjobs.writer import PARAMETER, Record, record_in
 
 if TYPE_CHECKING:  # it imports the models, which reading commands avoid
@@ -126,7 +126,7 @@ def _locks(
         yield Lock(
             holder,
             _state_object(kind, StateKey.LEADER, view),
-            renewed=_time(view.metadata.annotations.get("renewTime", "")),
+            renewed=parse_time(view.metadata.annotations.get("renewTime")),
             etcd_version=view.metadata.annotations.get(LOCK_VERSION, ""),
             has_address=kind == ENDPOINTS.kind,
             synchronous_standbys=standbys if sync.get("leader") == holder else None,
@@ -153,14 +153,5 @@ def _configuration(text: str) -> Mapping[str, Any] | Unknown:
 def _switchover(requests: Iterable[Annotations]) -> SwitchoverRequest | None:
     request = next(iter(requests), {})
     leader, scheduled = request.get("leader"), request.get("scheduled_at", "")
-    time = _time(scheduled)
+    time = parse_time(scheduled)
     return SwitchoverRequest(leader, time) if leader and (time or not scheduled) else None
-
-
-def _time(text: str) -> datetime | None:
-    """Parse a time. One without a zone cannot be compared, so it counts as missing."""
-    try:
-        time = datetime.fromisoformat(text)
-    except ValueError:
-        return None
-    return time if time.tzinfo else None

@@ -27,6 +27,7 @@ from pgherd.facts.reads import LAGGING, SERVING
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.keys import LAG_CROSSED_AT, READS
+from pgjobs.values import parse_time
 
 GRACE = timedelta(seconds=5)
 PROBATION = timedelta(seconds=30)
@@ -124,12 +125,10 @@ def _within_limit(pod: Instance, limit: str, now: datetime, *, is_close: bool) -
 
 def _after(delay: timedelta, marks: _Marks, pod: Instance, now: datetime) -> _Marks:
     """Return ``marks`` once the delay has passed. The first call starts it."""
-    try:
-        return (
-            marks if now - datetime.fromisoformat(pod.annotations.get(LAG_CROSSED_AT, "")) >= delay else _present(pod)
-        )
-    except (ValueError, TypeError):  # absent, or edited by a user
+    crossed = parse_time(pod.annotations.get(LAG_CROSSED_AT))
+    if crossed is None:  # absent, or edited by a user
         return _Marks(pod.reads, marks.reason, now.isoformat(timespec="seconds"))
+    return marks if now - crossed >= delay else _present(pod)
 
 
 def _lag(leader: Instance | None, replica: Instance) -> int | None:

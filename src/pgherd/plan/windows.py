@@ -16,11 +16,12 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 
 from pgherd.api.manifest.postgresql import Postgresql
-from pgherd.api.windows import WindowOperation, is_open, next_opening, read_opening
+from pgherd.api.windows import WindowOperation, is_open, next_opening
 from pgherd.desired.version import windows
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
 from pgjobs.keys import MAINTENANCE_UNTIL
+from pgjobs.values import parse_time
 
 OPEN_FOR = timedelta(hours=1)
 """Duration for which ``pgherd now`` overrides the windows."""
@@ -60,5 +61,5 @@ def with_open_window(manifest: Postgresql, until: datetime) -> Postgresql:
 
 
 def _is_overridden(cluster: Cluster) -> bool:
-    until = read_opening((cluster.postgresql.metadata.annotations or {}).get(MAINTENANCE_UNTIL, ""))
+    until = parse_time((cluster.postgresql.metadata.annotations or {}).get(MAINTENANCE_UNTIL))
     return until is not None and cluster.now < until

@@ -39,6 +39,7 @@ from pgherd.kube.resources import CRON_JOBS, DEPLOYMENTS, PODS, POSTGRESQLS, STA
 from pgherd.observe.manifest import read_status
 from pgherd.observe.replica_streams import by_their_pods
 from pgherd.server.deleted_namespaces import DeletedNamespaces
+from pgjobs.values import parse_time
 
 AT_ONCE = 20
 """Clusters to read before yielding to the event loop."""
@@ -231,7 +232,5 @@ def _members(caches: Caches, resource: PostgresqlResource) -> list[Pod]:
 
 def seconds(time: str) -> float | None:
     """Convert an ISO time to a Unix timestamp, or None if it is invalid."""
-    try:
-        return datetime.fromisoformat(time).timestamp()
-    except ValueError:
-        return None
+    parsed = parse_time(time)
+    return parsed.timestamp() if parsed else None

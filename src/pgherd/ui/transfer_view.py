@@ -16,6 +16,7 @@ from pgherd.client.views.transfer_progress import Details, accepted_in
 from pgherd.facts.objects.operations import PostgresOperation
 from pgjobs import Phase
 from pgjobs.transfer_progress import PAGE_SIZE, DatabaseProgress, Selection, TableState
+from pgjobs.values import parse_time
 
 T = TypeVar("T")
 
@@ -180,7 +181,7 @@ def steps(state: State) -> list[Step]:
     for number, (name, title) in enumerate(STEPS.items()):
         began = recorded.get(name) if number <= position and name != "switched" else None
         word = "done" if number < position else "current" if number == position else "next"
-        found.append(Step(title, word, datetime.fromisoformat(began) if began else None))
+        found.append(Step(title, word, parse_time(began)))
     return found
 
 

@@ -15,6 +15,7 @@ from pgherd_instance.system import lock, whole_files
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs import UPGRADE, Goal, Phase, Report, annotation_of, earlier_reports, group_of
 from pgjobs.cutover import CutoverResult
+from pgjobs.values import format_time
 
 if TYPE_CHECKING:
     from pgherd_instance.dcs.client import Dcs
@@ -42,7 +43,7 @@ def publish(layout: VolumeLayout, dcs: Dcs, kind: str, report: Report, *, stores
 
     A report that differs only in its message is stored if ``stores_message``.
     """
-    report = msgspec.structs.replace(report, at=datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ"))
+    report = msgspec.structs.replace(report, at=format_time(datetime.now(UTC)))
     with _in_order(layout):
         stored = None if stores_message else read(layout, kind)
         if stored is None or msgspec.structs.replace(stored, message=report.message, at=report.at) != report:

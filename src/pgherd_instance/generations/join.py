@@ -37,7 +37,6 @@ import psycopg
 from patroni.dcs import Cluster
 
 from pgarchive.history import Generation, SwitchKind
-from pgarchive.names import parse_lsn
 from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs, wait
 from pgherd_instance.generations import (
@@ -61,6 +60,7 @@ from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import ConfigurationError
 from pgherd_instance.system.volume import major_of
+from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 

@@ -20,7 +20,6 @@ from typing import Any
 
 import pgjobs
 from pgarchive.history import Generation, SwitchKind
-from pgarchive.names import parse_lsn
 from pgarchive.system.progress import listening
 from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs, wait
@@ -32,6 +31,7 @@ from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import no_space
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.wal_volume import WalVolume
+from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 

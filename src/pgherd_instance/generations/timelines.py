@@ -22,7 +22,7 @@ from pgarchive.archive import Archive, open_archive
 from pgarchive.archiver.disk import request_backup
 from pgarchive.errors import ArchiveError
 from pgarchive.location import locate
-from pgarchive.names import BACKUP_DIRECTORY, Segment, history_file, parse_lsn
+from pgarchive.names import BACKUP_DIRECTORY, Segment, history_file
 from pgarchive.ownership.guard import is_own
 from pgarchive.system import environment
 from pgherd_instance.config import wal_environment
@@ -35,6 +35,7 @@ from pgherd_instance.postgres.private_settings import LOCKS, USUAL_LOCKS, parame
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 

@@ -15,11 +15,12 @@ from contextlib import suppress
 from pathlib import Path
 
 from pgarchive.archiver.wal_directory import WalDirectory
-from pgarchive.names import Segment, is_segment, parse_lsn
+from pgarchive.names import Segment, is_segment
 from pgarchive.system.durability import sync
 from pgherd_instance.generations.journal import Journal
 from pgherd_instance.system import disk_space
 from pgherd_instance.system.volume import VolumeLayout
+from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 

@@ -20,12 +20,13 @@ from psycopg import pq
 from pgarchive import __main__ as pgarchive
 from pgarchive.archiver.service import PATIENCE_OF_STANDBY
 from pgarchive.errors import ArchiveError
-from pgarchive.names import Segment, is_segment, parse_lsn
+from pgarchive.names import Segment, is_segment
 from pgarchive.wal import open_archive
 from pgherd_instance.postgres import connection, data_directory, sessions
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.sampler.replication.reading import WITHHOLDING
 from pgherd_instance.system.volume import major_of
+from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 

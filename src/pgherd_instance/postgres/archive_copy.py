@@ -14,7 +14,7 @@ from pgarchive import holds, recovery, writers
 from pgarchive.archiver.recovery import fetching
 from pgarchive.catalog import Found
 from pgarchive.choose import Choice, Target
-from pgarchive.names import Timeline, parse_lsn
+from pgarchive.names import Timeline
 from pgarchive.restore import fallback, restore
 from pgarchive.succession.latest import Continued
 from pgherd_instance.postgres import older_server, postmaster, replay_check
@@ -24,6 +24,7 @@ from pgherd_instance.postgres.replay import reporting_progress
 from pgherd_instance.postgres.replay_check import ReplayCheck
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.volume import REPLAYING
+from pgjobs.values import parse_lsn
 
 
 def check_server(programs: Path, found: Found) -> str:

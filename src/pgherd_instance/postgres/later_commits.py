@@ -17,11 +17,12 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import NamedTuple
 
-from pgarchive.names import Segment, parse_lsn
+from pgarchive.names import Segment
 from pgarchive.wal_records import LONG_HEADER, is_written
 from pgherd_instance.postgres.finished_transactions import NONE, Finished
 from pgjobs.diverged import OWN_WORK_FILE
-from pgjobs.writer import Position, format_lsn
+from pgjobs.values import format_lsn, parse_lsn
+from pgjobs.writer import Position
 
 LOOK_BACK = 8
 """Segments before the position in which the beginning of a transaction is searched."""

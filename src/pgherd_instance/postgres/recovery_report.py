@@ -11,17 +11,17 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from pgherd_instance.system import whole_files
+from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
 
 TAG, FILE = "recovered", "pgherd.recovered"
-_TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 
 def write(data: Path, message: str, *, is_complete: bool = True, **facts: object) -> None:
     """Log and store the report, with ``facts`` for the operator. Without ``is_complete``, commits may be missing."""
     logger.info("%s", message)
-    report = {"at": f"{datetime.now(UTC):{_TIME}}", "message": message, "complete": is_complete, **facts}
+    report = {"at": format_time(datetime.now(UTC)), "message": message, "complete": is_complete, **facts}
     whole_files.write_durably(data / FILE, json.dumps(report))
 
 

@@ -21,11 +21,12 @@ from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found
 from pgarchive.choose import Impossible
 from pgarchive.errors import ArchiveError, Damaged
-from pgarchive.names import Timeline, history_file, parse_lsn
+from pgarchive.names import Timeline, history_file
 from pgherd_instance.postgres.private_settings import Libraries
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import SHORT_REPLAY
+from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 

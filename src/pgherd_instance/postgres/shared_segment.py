@@ -12,8 +12,9 @@ from pathlib import Path
 
 import psycopg
 
-from pgarchive.names import Timeline, history_file, parse_lsn
+from pgarchive.names import Timeline, history_file
 from pgherd_instance.postgres import sessions
+from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 

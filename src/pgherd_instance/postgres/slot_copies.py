@@ -16,7 +16,7 @@ from pathlib import Path
 
 from psycopg import errors
 
-from pgarchive.names import Segment, format_lsn, is_segment
+from pgarchive.names import Segment, is_segment
 from pgarchive.system.durability import sync
 from pgarchive.system.waiting import within
 from pgherd_instance.postgres import logical_slots, sessions
@@ -25,6 +25,7 @@ from pgherd_instance.postgres.logical_slots import DIRECTORY, WAL_HOLD, LogicalS
 from pgherd_instance.system import disk_space
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import VolumeLayout
+from pgjobs.values import format_lsn
 
 SYNCED_WITHIN = 5.0
 """Seconds in which PostgreSQL's own copy of a slot must reach the primary's position, or it is replaced."""

@@ -17,6 +17,7 @@ from pgdiagnosis.usual import usual
 from pgherd_instance.sampler import files, usage
 from pgherd_instance.sampler.store import HOUR, Store
 from pgherd_instance.system import whole_files
+from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
 
@@ -109,6 +110,6 @@ def tag(incident: Incident | None) -> dict[str, object]:
     """Return Patroni's tag. Each change wakes the operator, so the number has one significant digit."""
     if incident is None:
         return {"sessions": 0}
-    since = f"{datetime.fromtimestamp(incident.began, UTC):%Y-%m-%dT%H:%M:%SZ}"
+    since = format_time(datetime.fromtimestamp(incident.began, UTC))
     sessions = max(1, int(float(f"{incident.sessions:.1g}")))
     return {"sessions": sessions, "cause": incident.cause, "title": incident.title[:200], "since": since}

@@ -6,14 +6,14 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from pgdiagnosis.causes import ALTER_SYSTEM, Change
+from pgjobs.values import BYTES, MICROSECONDS
 
 # reset_val is the server's value even if this session has set its own.
 QUERY = """
 SELECT json_object_agg(name, json_build_array(reset_val, coalesce(unit, ''), sourcefile ~ 'auto.conf' IS TRUE))
 FROM pg_settings WHERE vartype <> 'string' AND name NOT IN ('in_hot_standby', 'transaction_read_only')
 """
-_BYTES = {"B": 1, "kB": 2**10, "8kB": 2**13, "MB": 2**20}
-_SECONDS = {"ms": 0.001, "s": 1, "min": 60}
+_SECONDS = {unit: length / MICROSECONDS["s"] for unit, length in MICROSECONDS.items()}
 _BOOLEANS = {"on": 1.0, "off": 0.0}
 
 
@@ -27,11 +27,11 @@ class Setting(NamedTuple):
         """Format as in postgresql.conf."""
         if self.value in ("-1", "0"):
             return self.value
-        if self.unit not in _BYTES:
+        if self.unit not in BYTES:
             return f"{self.value}{self.unit}"
-        size = int(self.value) * _BYTES[self.unit]
-        unit = next(unit for unit in ("MB", "kB", "B") if size % _BYTES[unit] == 0)
-        return f"{size // _BYTES[unit]}{unit}"
+        size = int(self.value) * BYTES[self.unit]
+        unit = next(unit for unit in ("MB", "kB", "B") if size % BYTES[unit] == 0)
+        return f"{size // BYTES[unit]}{unit}"
 
     def in_base_unit(self) -> tuple[float, str] | None:
         """Return the value and the suffix of its metric, or None if it is a word."""
@@ -39,8 +39,8 @@ class Setting(NamedTuple):
             value = _BOOLEANS[self.value] if self.value in _BOOLEANS else float(self.value)
         except ValueError:
             return None
-        suffix = "_bytes" if self.unit in _BYTES else "_seconds" if self.unit in _SECONDS else ""
-        return value if value == -1 else value * {**_BYTES, **_SECONDS}.get(self.unit, 1), suffix
+        suffix = "_bytes" if self.unit in BYTES else "_seconds" if self.unit in _SECONDS else ""
+        return value if value == -1 else value * {**BYTES, **_SECONDS}.get(self.unit, 1), suffix
 
 
 def changes(before: Mapping[str, Setting], after: Mapping[str, Setting], at: float) -> list[Change]:

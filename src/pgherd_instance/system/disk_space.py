@@ -20,6 +20,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
+from pgjobs.values import format_time
+
 MEBIBYTE = 2**20
 LARGEST_RESERVE = 1024 * MEBIBYTE
 RESERVE = 0.05
@@ -118,7 +120,7 @@ def tag(volume: Volume, full: datetime | None, *, read_only: bool) -> Mapping[st
     """Return Patroni's tag ``volume``: ``size`` in MiB, ``used`` in percent, ``full`` in UTC."""
     facts: dict[str, Any] = {"size": volume.size // MEBIBYTE, "used": volume.used}
     if full is not None:
-        facts["full"] = full.strftime("%Y-%m-%dT%H:%M:%SZ")
+        facts["full"] = format_time(full)
     if read_only:
         facts["readOnly"] = True
     return facts

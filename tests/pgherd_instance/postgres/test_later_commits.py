@@ -12,11 +12,11 @@ import psycopg
 import pytest
 from psycopg.conninfo import make_conninfo
 
-from pgarchive.names import parse_lsn
 from pgherd_instance.jobs.bootstrap import post_init
 from pgherd_instance.postgres.finished_transactions import Finished
 from pgherd_instance.postgres.later_commits import LocalWal, UnreadableWal
 from pgjobs.diverged import OWN_WORK
+from pgjobs.values import parse_lsn
 from pgjobs.writer import Position
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, running_server
 

@@ -26,6 +26,7 @@ from pgherd.plan.databases.access_steps import RevokePrivileges
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wait, describe_impact, leaves
 from pgherd.plan.tenants.warnings import DESTROYS_TENANT
+from pgjobs.values import format_time
 
 
 @dataclass(frozen=True)
@@ -141,7 +142,7 @@ async def facts_of(session: Session, result: ClusterPreview, options: PlanOption
                 "impact": str(forecast.step.impact),
                 "reason": forecast.step.reason,
                 "seconds": forecast.seconds,
-                "begins": forecast.begins.strftime("%Y-%m-%dT%H:%M:%SZ") if forecast.begins else None,
+                "begins": format_time(forecast.begins) if forecast.begins else None,
                 "waitsFor": list(forecast.waits_for),
                 "changes": await _changes(session, forecast.step) if detailed and forecast.number == 1 else [],
             }

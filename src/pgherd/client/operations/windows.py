@@ -10,11 +10,12 @@ from pgherd.client.session import Session
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.windows import OPEN_FOR
 from pgjobs.keys import MAINTENANCE_UNTIL
+from pgjobs.values import format_time
 
 
 def open_window_annotation() -> dict[str, str]:
     """The annotation that opens a maintenance window for one hour."""
-    return {MAINTENANCE_UNTIL: (datetime.now(UTC) + OPEN_FOR).strftime("%Y-%m-%dT%H:%M:%SZ")}
+    return {MAINTENANCE_UNTIL: format_time(datetime.now(UTC) + OPEN_FOR)}
 
 
 async def open_window(session: Session, seen: Object) -> str:

@@ -16,6 +16,7 @@ from pgherd.client.recovery.timestamps import RecoveryTime
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.waiting import attempts
+from pgjobs.values import parse_lsn
 
 LARGEST_SKEW = 5.0
 """Seconds to wait until the server's time has also passed on this machine."""
@@ -63,9 +64,4 @@ async def restorable_with(session: Session, name: str, timestamp: datetime) -> S
 
 def reaches(window: Window, timestamp: datetime, position: str) -> bool:
     """True if the archive has all WAL up to this position, which was written after the target time."""
-    return window.end >= timestamp and (not window.end_lsn or _number(window.end_lsn) >= _number(position))
-
-
-def _number(position: str) -> int:
-    high, _, low = position.partition("/")
-    return (int(high, 16) << 32) + int(low, 16)
+    return window.end >= timestamp and (not window.end_lsn or parse_lsn(window.end_lsn) >= parse_lsn(position))

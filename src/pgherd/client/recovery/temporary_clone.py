@@ -20,6 +20,7 @@ from pgherd.client.recovery.timestamps import RecoveryTime
 from pgherd.errors import PgherdError
 from pgjobs.keys import CLONE_LIFETIME, CLONE_UNTIL
 from pgjobs.remote_access import CLEAR_PASSWORDS
+from pgjobs.values import format_time
 
 DEFAULT_TTL = timedelta(hours=2)
 OMITTED_FIELDS = frozenset(
@@ -130,9 +131,7 @@ def is_writable(clone: Object) -> bool:
 def expiry_annotations(until: datetime, *, is_ready: bool) -> dict[str, str]:
     """Return the annotations of a clone that is to live for as long as it is from now to ``until``."""
     seconds = max(0, round((until - datetime.now(UTC)).total_seconds()))
-    return {CLONE_UNTIL: until.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")} | (
-        {} if is_ready else {CLONE_LIFETIME: str(seconds)}
-    )
+    return {CLONE_UNTIL: format_time(until)} | ({} if is_ready else {CLONE_LIFETIME: str(seconds)})
 
 
 def restore_cost(content: ArchiveContent, timestamp: datetime) -> RestoreCost | None:

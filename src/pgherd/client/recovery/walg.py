@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from pgarchive.names import Segment
+from pgjobs.values import format_lsn
 
 LIST = ("envdir", "/run/etc/wal-e.d/env", "wal-g", "backup-list", "--detail", "--json")
 ARCHIVED = """
@@ -31,7 +32,7 @@ def end_of_archive(row: str) -> tuple[datetime, str]:
     """Return the time and the WAL position for the row of :data:`ARCHIVED`. Only a segment proves a position."""
     seconds, name, size = row.split("|")
     end = Segment.parse(name, int(size)).start + int(size) if "." not in name else 0
-    return datetime.fromtimestamp(float(seconds), UTC), _position(end)
+    return datetime.fromtimestamp(float(seconds), UTC), format_lsn(end)
 
 
 def _described(entry: Mapping[str, Any]) -> dict[str, Any]:
@@ -40,8 +41,8 @@ def _described(entry: Mapping[str, Any]) -> dict[str, Any]:
         "name": name,
         "started": entry["start_time"],
         "finished": entry["finish_time"],
-        "startLsn": _position(entry["start_lsn"]),
-        "finishLsn": _position(entry["finish_lsn"]),
+        "startLsn": format_lsn(entry["start_lsn"]),
+        "finishLsn": format_lsn(entry["finish_lsn"]),
         "timeline": int(name.removeprefix("base_")[:8], 16),
         # The name of an incremental backup ends with the first WAL segment of its parent.
         "parent": f"base_{name.partition('_D_')[2]}" if "_D_" in name else None,
@@ -51,8 +52,3 @@ def _described(entry: Mapping[str, Any]) -> dict[str, Any]:
         "uncompressedSize": entry.get("uncompressed_size") or 0,
         "compressedSize": entry.get("compressed_size") or 0,
     }
-
-
-def _position(lsn: int) -> str:
-    """Format an LSN in PostgreSQL's notation."""
-    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"

@@ -34,6 +34,7 @@ from pgherd.patroni.answers import view_of_pods
 from pgherd.plan.volumes.growth import LARGER
 from pgjobs import READ_SAMPLES, Request
 from pgjobs.queries import SamplesArguments
+from pgjobs.values import parse_time
 
 TREND_SECONDS = 3600
 
@@ -80,11 +81,10 @@ async def read_trends(session: Session, member: Member, volume_size: str) -> Tre
         pass
     except Forbidden as refusal:
         session.unread.add("the size of the volume", refusal)
-    is_shared, volume, full = False, data_volume(member), None
+    is_shared, volume = False, data_volume(member)
     with suppress(ValueError):
         is_shared = report.state.volume_size > LARGER * float(parse(volume_size))
-    with suppress(ValueError):
-        full = datetime.fromisoformat(volume.full) if volume else None
+    full = parse_time(volume.full) if volume else None
     return Trends(member.name, report, is_shared, full, data_volume(member, WAL))
 
 

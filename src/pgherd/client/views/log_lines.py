@@ -22,6 +22,7 @@ from pgherd.facts.poolers import LABEL
 from pgherd.facts.redaction import Scrubber
 from pgherd.kube.client import LogOptions, Selection
 from pgherd.kube.resources import PODS
+from pgjobs.values import parse_time
 
 _BEGINNING = re.compile(
     r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)(?:[.,](\d{1,6}))?\d*(?: ?(?:UTC|GMT|Z))?[ :]*(.*)", re.S
@@ -193,7 +194,5 @@ def _time(line: str) -> tuple[datetime | None, str]:
     if (match := _BEGINNING.match(line)) is None:
         return None, line
     fraction = (match[3] or "0").ljust(6, "0")
-    try:
-        return datetime.fromisoformat(f"{match[1]}T{match[2]}.{fraction}+00:00"), match[4]
-    except ValueError:
-        return None, line
+    time = parse_time(f"{match[1]}T{match[2]}.{fraction}+00:00")
+    return time, match[4] if time else line

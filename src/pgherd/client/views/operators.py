@@ -14,6 +14,7 @@ from pgherd.kube.reader import Selection
 from pgherd.kube.resources import LEASES
 from pgherd.plain_http import http_get
 from pgjobs.keys import OPERATOR_ADDRESS
+from pgjobs.values import parse_time
 
 WITHIN = 3.0
 """Timeout in seconds. The API is often unreachable from outside Kubernetes."""
@@ -58,7 +59,7 @@ async def operators(session: ReadingSession) -> list[OperatorState]:
 
 async def _state(lease: Mapping[str, Any]) -> OperatorState:
     spec, address = lease["spec"], lease["metadata"]["annotations"][OPERATOR_ADDRESS]
-    renewed = datetime.fromisoformat(spec["renewTime"]) if spec.get("renewTime") else None
+    renewed = parse_time(spec.get("renewTime"))
     holder, duration = str(spec.get("holderIdentity") or ""), int(spec.get("leaseDurationSeconds") or 0)
     name = lease["metadata"]["name"]
     if not (holder and address):

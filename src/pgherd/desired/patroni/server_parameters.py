@@ -17,6 +17,7 @@ from collections.abc import Mapping
 from pgherd.errors import Fault
 from pgherd.fields.paths import shown
 from pgherd.fields.suggestions import nearest
+from pgjobs.values import BYTES, MICROSECONDS
 
 _SWITCHES = """
 allow_alter_system allow_in_place_tablespaces allow_system_table_mods array_nulls autovacuum bonjour
@@ -138,8 +139,7 @@ _FIELDS = {
     "recovery_target_time": "spec.clone.timestamp or spec.standby.stop_at",
 }
 
-_UNITS = {SIZE: ("B", "kB", "MB", "GB", "TB"), TIME: ("us", "ms", "s", "min", "h", "d"), NUMBER: ()}
-_BYTES = {"B": 1, "kB": 2**10, "MB": 2**20, "GB": 2**30, "TB": 2**40, "8kB": 2**13}
+_UNITS = {SIZE: ("B", "kB", "MB", "GB", "TB"), TIME: tuple(MICROSECONDS), NUMBER: ()}
 _OWN_UNITS = {"max_wal_size": "MB", "min_wal_size": "MB", "wal_keep_size": "MB", "shared_buffers": "8kB"}
 """Default units other than kB."""
 _FIXES = {
@@ -182,7 +182,7 @@ def amount(name: str, value: str) -> float | None:
     number = float(int(match[1], 16)) if "x" in match[1].lower() else float(match[1])
     if kind == NUMBER:
         return number
-    return number * _BYTES[match[2] or _OWN_UNITS.get(name, "kB")]
+    return number * BYTES[match[2] or _OWN_UNITS.get(name, "kB")]
 
 
 def _can_be_read(kind: str, value: str) -> bool:

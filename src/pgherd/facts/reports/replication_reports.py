@@ -8,6 +8,7 @@ import msgspec
 
 from pgherd.facts.members import Member, MemberRole
 from pgjobs.replication import TAG, Cause, Fault, Mode, Report, Stage
+from pgjobs.values import format_time
 
 
 def replication_report(member: Member | None) -> Report | None:
@@ -60,4 +61,4 @@ def data_age(leader: Member | None, now: float) -> float | None:
 
 def timestamp(seconds: int) -> str:
     """Format a time of a report as in RFC 3339."""
-    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%dT%H:%M:%SZ}"
+    return format_time(datetime.fromtimestamp(seconds, UTC))

@@ -14,7 +14,7 @@ operator keeps no state (spec lifecycle W-07, W-33).
 from __future__ import annotations
 
 from collections.abc import Iterator
-from datetime import datetime, timedelta
+from datetime import timedelta
 
 from pgherd.desired.databases.removal import KEEP, action, named_roles
 from pgherd.desired.databases.teams import LEFT, TEAM
@@ -23,6 +23,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.sql_steps import RetireLogin
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
+from pgjobs.values import format_time, parse_time
 
 PER_HOUR = 5
 RECHECK = 310.0
@@ -77,7 +78,7 @@ def _retire(cluster: Cluster, catalogs: Catalogs, role: RoleFacts) -> Step:
         reason=f"{role.name} was in team {role.settings[TEAM]}, and is no longer in any team of this cluster",
         role=role.name,
         name=role.name if catalogs.has_role(previous) or len(previous.encode()) > 63 else previous,
-        left_at=cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ"),
+        left_at=format_time(cluster.now),
     )
 
 
@@ -94,7 +95,4 @@ def _in_the_last_hour(cluster: Cluster, catalogs: Catalogs) -> int:
 
 def _age(cluster: Cluster, left_at: str) -> timedelta:
     """Return the age of a timestamp. An invalid one has age zero, so it counts against the limit."""
-    try:
-        return cluster.now - datetime.fromisoformat(left_at)
-    except (TypeError, ValueError):
-        return timedelta(0)
+    return cluster.now - (parse_time(left_at) or cluster.now)

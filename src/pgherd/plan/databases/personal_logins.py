@@ -16,6 +16,7 @@ from pgherd.facts.objects.logins import PendingLogin, login_role
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.databases.sql_steps import GiveLogin
 from pgherd.plan.steps import PatchObject, Step
+from pgjobs.values import format_time, parse_time
 
 
 def plan_personal_logins(cluster: Cluster) -> Iterator[Step]:
@@ -34,7 +35,7 @@ def plan_personal_logins(cluster: Cluster) -> Iterator[Step]:
 
 def _next(cluster: Cluster, pending: PendingLogin, until: datetime, catalogs: Catalogs) -> Step:
     name, rights, options = login_role(pending.user), rights_of(cluster.context, pending), cluster.config.teams_api
-    existing, expiry = catalogs.roles.get(name), until.strftime("%Y-%m-%dT%H:%M:%SZ")
+    existing, expiry = catalogs.roles.get(name), format_time(until)
     if existing is not None and existing.verifier == Verifier(pending.verifier.reveal()):
         return _answer(cluster, pending, "Approved", f"{name} may log in until {expiry}; {rights.why}")
     admin = options.team_admin_role if catalogs.has_role(options.team_admin_role) else ""
@@ -63,11 +64,11 @@ def _obstacle(cluster: Cluster, pending: PendingLogin, until: datetime) -> str:
 
 def _until(pending: PendingLogin) -> datetime:
     """Return the expiry time of the login. A request without a creation time has already expired."""
-    return (datetime.fromisoformat(pending.created) if pending.created else datetime.min.replace(tzinfo=UTC)) + VALID
+    return (parse_time(pending.created) or datetime.min.replace(tzinfo=UTC)) + VALID
 
 
 def _answer(cluster: Cluster, pending: PendingLogin, verdict: str, message: str) -> Step:
-    now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
+    now = format_time(cluster.now)
     condition = {
         "type": verdict,
         "status": "True",

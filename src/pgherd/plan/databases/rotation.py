@@ -14,7 +14,6 @@ login. The Zalando operator ends neither, so both wait for the retention after a
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from datetime import datetime
 
 from pgherd.desired.context import Credential, NextLogin
@@ -47,6 +46,7 @@ from pgherd.plan.databases.tenant_protection import held_for, sparing_tenants
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, PatchObject, Step
 from pgjobs.keys import ORIGINAL_REPLACED, ROTATED
+from pgjobs.values import format_time, parse_time
 
 
 def plan_rotation(cluster: Cluster) -> Iterator[Step | Blocked]:
@@ -130,7 +130,7 @@ def _due(cluster: Cluster, secret: RoleSecret, credential: Credential) -> str:
     kind = rotation(cluster.context, secret)
     if kind is not Rotation.NEW_LOGIN and login_date(secret.role, credential.username):
         return f"{credential.username} is a rotated login; the role {'keeps its name' if kind else 'is not rotated'}"
-    date = _time(credential.next_rotation)
+    date = parse_time(credential.next_rotation)
     if kind is None or date is None or cluster.now < date:
         return ""
     return f"its password rotation was due at {credential.next_rotation}"
@@ -140,15 +140,15 @@ def _set_date(cluster: Cluster, secret: RoleSecret, credential: Credential) -> I
     """Set the date of the first rotation, or bring the next one forward if the interval was shortened."""
     if rotation(cluster.context, secret) is None:
         return
-    latest, date = cluster.now + interval(cluster.context), _time(credential.next_rotation)
+    latest, date = cluster.now + interval(cluster.context), parse_time(credential.next_rotation)
     if date is None or date > latest:
         yield PatchObject(
             reason=f"passwords are changed every {interval(cluster.context).days} days",
             kind="Secret",
             namespace=secret.namespace,
             name=secret.name,
-            patch={"data": {"nextRotation": encoded(_text(latest))}},
-            what=f"set the next rotation to {_text(latest)}",
+            patch={"data": {"nextRotation": encoded(format_time(latest))}},
+            what=f"set the next rotation to {format_time(latest)}",
             resource_version=_version(cluster, secret),
         )
 
@@ -179,14 +179,14 @@ def _publish(cluster: Cluster, secret: RoleSecret, login: NextLogin) -> Step:
         NEXT_USERNAME: None,
         NEXT_PASSWORD: None,
     }
-    annotations = {ROTATED: _text(cluster.now)}
+    annotations = {ROTATED: format_time(cluster.now)}
     if isinstance(live := cluster.observed.child("Secret", secret.name, secret.namespace), SecretObject):
         content |= key_changes(cluster.context, secret, live, login.username, login.password)
     was_original = cluster.context.credentials[secret.role].username == secret.role
     if login.username != secret.role and (was_original or _original_replaced(cluster, secret) is None):
-        annotations[ORIGINAL_REPLACED] = _text(cluster.now)
+        annotations[ORIGINAL_REPLACED] = format_time(cluster.now)
     if rotation(cluster.context, secret) is not None:
-        content["nextRotation"] = encoded(_text(cluster.now + interval(cluster.context)))
+        content["nextRotation"] = encoded(format_time(cluster.now + interval(cluster.context)))
     elif cluster.context.credentials[secret.role].next_rotation is not None:
         content["nextRotation"] = ""
     return PublishLogin(
@@ -245,7 +245,7 @@ def _has_unused_password(cluster: Cluster, secret: RoleSecret, catalogs: Catalog
 
 def _original_replaced(cluster: Cluster, secret: RoleSecret) -> datetime | None:
     present = cluster.observed.child("Secret", secret.name, secret.namespace)
-    return _time(present.metadata.annotations.get(ORIGINAL_REPLACED)) if present is not None else None
+    return parse_time(present.metadata.annotations.get(ORIGINAL_REPLACED)) if present is not None else None
 
 
 def _was_just_replaced(cluster: Cluster, secret: RoleSecret, login: str, logins: Iterable[str]) -> bool:
@@ -254,8 +254,9 @@ def _was_just_replaced(cluster: Cluster, secret: RoleSecret, login: str, logins:
     following = min((name for name in logins if name > login), default="")
     present = cluster.observed.child("Secret", secret.name, secret.namespace)
     if present is not None and following in ("", cluster.context.credentials[secret.role].username):
-        with suppress(KeyError, ValueError, TypeError):
-            return datetime.fromisoformat(present.metadata.annotations[ROTATED]) > recent
+        rotated = parse_time(present.metadata.annotations.get(ROTATED))
+        if rotated is not None:
+            return rotated > recent
     drawn = login_date(secret.role, following)
     return drawn is not None and drawn >= recent.date()
 
@@ -277,20 +278,6 @@ def _drop(login: RoleFacts, role: str, catalogs: Catalogs, *, disables: bool) ->
         yield Blocked(f"drop role/{login.name}", why)
     elif not login.owns_in:
         yield DropRole(reason=reason, role=login.name)
-
-
-def _time(text: str | None) -> datetime | None:
-    """Return a time in a Secret; None if it is missing or invalid."""
-    try:
-        date = datetime.fromisoformat(text or "")
-    except ValueError:
-        return None
-    return date if date.tzinfo else None
-
-
-def _text(timestamp: datetime) -> str:
-    """Format a time as the Zalando operator does: RFC 3339 in UTC, in whole seconds."""
-    return timestamp.strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 def _version(cluster: Cluster, secret: RoleSecret) -> str:

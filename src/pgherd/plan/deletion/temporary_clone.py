@@ -16,6 +16,7 @@ from pgherd.plan.deletion.tear_down import confirmation, unconfirmed
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Delete, PatchObject, Step
 from pgjobs.keys import CLONE_LIFETIME, CLONE_UNTIL
+from pgjobs.values import format_time
 
 GIVEN_UP = timedelta(days=1)
 """A clone that is neither ready nor copying is deleted this long after it would have expired."""
@@ -59,7 +60,7 @@ def _begin_lifetime(cluster: Cluster, until: datetime) -> Step:
         kind="postgresql",
         namespace=key.namespace,
         name=key.name,
-        patch={"metadata": {"annotations": {CLONE_UNTIL: f"{until:%Y-%m-%dT%H:%M:%SZ}", CLONE_LIFETIME: None}}},
+        patch={"metadata": {"annotations": {CLONE_UNTIL: format_time(until), CLONE_LIFETIME: None}}},
         what="set the expiry time",
         resource_version=resource.metadata.resource_version,
     )

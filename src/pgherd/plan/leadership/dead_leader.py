@@ -28,6 +28,7 @@ from pgherd.facts.patroni_state import Lock
 from pgherd.facts.reports.replica_streams import ReplicaStreams
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.store_steps import ReleaseInEtcd, ReleaseLock
+from pgjobs.values import parse_time
 
 POSTGRES = "postgres"
 SECOND = timedelta(seconds=1)
@@ -89,15 +90,7 @@ def _end(pod: Pod | None) -> datetime | None:
     if status is None:
         return None
     ended = status.state.terminated or status.last_state.terminated
-    return _time(ended.finished_at) if ended is not None else None
-
-
-def _time(text: str | None) -> datetime | None:
-    try:
-        timestamp = datetime.fromisoformat(text or "")
-    except ValueError:
-        return None
-    return timestamp if timestamp.tzinfo else None
+    return parse_time(ended.finished_at) if ended is not None else None
 
 
 def _may_move(observed: Observed, lock: Lock, streams: ReplicaStreams | None) -> bool:

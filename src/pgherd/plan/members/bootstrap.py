@@ -15,6 +15,7 @@ from pgherd.facts.patroni_state import StateKey
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
+from pgjobs.values import parse_time
 
 PATIENCE = 180.0
 """Seconds after a pod's start. Patroni normally creates its first object within a few seconds."""
@@ -46,7 +47,4 @@ def plan_bootstrap(cluster: Cluster) -> Iterator[Blocked]:
 
 
 def _seconds_since(time: str | None, now: datetime) -> float:
-    try:
-        return (now - datetime.fromisoformat(time or "")).total_seconds()
-    except (ValueError, TypeError):
-        return 0.0
+    return (now - (parse_time(time) or now)).total_seconds()

@@ -8,7 +8,7 @@ image compares the parameter itself.
 from __future__ import annotations
 
 import json
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole, PatroniCluster
@@ -16,6 +16,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.reports.member_settings import knows_settings
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.leadership.candidates import is_synchronous
+from pgjobs.values import parse_time
 
 REJOINS_WITHIN = timedelta(minutes=1)
 """Time after a promotion in which a replica that does not stream yet is expected to. It is fixed, because the pod is
@@ -52,6 +53,6 @@ def may_be_chosen(member: Member) -> bool:
 def _last_promotion(timelines: str) -> datetime | None:
     """Read the time from Patroni's history, whose entries have it in fourth place."""
     try:
-        return datetime.fromisoformat(json.loads(timelines)[-1][3]).astimezone(UTC)
+        return parse_time(json.loads(timelines)[-1][3])
     except (ValueError, LookupError, TypeError):
         return None

@@ -36,6 +36,7 @@ from pgherd.plan.steps import PatchObject, Step, Wait
 from pgjobs import older_servers, sort_order
 from pgjobs.image_needs import ArchiveTrial, Needs
 from pgjobs.keys import CHECK_OVERRIDE, CHECK_RESULT, GUARDS_SORT_ORDER
+from pgjobs.values import format_time, parse_time
 
 RECHECK = 30.0
 LONGEST = timedelta(minutes=15)
@@ -171,7 +172,7 @@ def _next_record(cluster: Cluster, pods: CheckPods) -> Record:
     if check.outcome is Outcome.REFUSED or cluster.observed.rollout_wait_reason:
         return check.record
     if pod is None and not check.record.since and _needs(cluster) is None:
-        return Record(check.record.digest, since=cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ"))
+        return Record(check.record.digest, since=format_time(cluster.now))
     if pod is None and (needs := _needs(cluster)) and _cannot_compare(cluster, needs):
         return without_result(check.record.digest, needs.unchecked[0], is_needed=True)
     if pod is None:
@@ -243,7 +244,4 @@ def _hangs(pod: Pod, now: datetime) -> bool:
 
 
 def _is_older(time: str | None, age: timedelta, now: datetime) -> bool:
-    try:
-        return now - datetime.fromisoformat(time or "") > age
-    except (ValueError, TypeError):
-        return False
+    return now - (parse_time(time) or now) > age

@@ -17,7 +17,8 @@ from pgherd.plan.operations.previous_data import deletions, renunciations
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
 from pgherd.plan.previous_data.decision import Cause, Deletion, Obstacle
 from pgherd.plan.previous_data.guard import obstacle_to_deletion, why_kept
-from pgherd.plan.previous_data.records import ROLLBACK_PERIOD, PreviousCopy, parse_time, previous_copies
+from pgherd.plan.previous_data.records import ROLLBACK_PERIOD, PreviousCopy, previous_copies
+from pgjobs.values import parse_time
 
 EXPIRED = "expired"
 """Argument of the ``Confirm`` operation that the operator creates. Such an operation never deletes unique rows."""

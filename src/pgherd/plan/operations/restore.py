@@ -18,7 +18,7 @@ replicas that have not copied the restored data yet still have the previous data
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import datetime, timedelta
+from datetime import timedelta
 from functools import partial
 
 from msgspec import UNSET
@@ -56,6 +56,7 @@ from pgherd.plan.volumes.growth import growth_limit
 from pgjobs import RESTORE, Goal, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import CutoverResult, RestoreArguments
+from pgjobs.values import parse_time
 
 PREPARE, EXCHANGE = "restore beside the present data", "exchange the data"
 FIND_MEMBER = "find the member with the last rows"
@@ -141,7 +142,7 @@ def _start(cluster: Cluster, operation: PostgresOperation, member: Instance, goa
 
 def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
     target_time, leader = operation.spec.arguments.get("at", ""), cluster.observed.leader
-    if target_time != LATEST and not _has_zone(target_time):
+    if target_time != LATEST and not parse_time(target_time):
         return failed("arguments.at must be a time with a time zone, such as 2026-12-31T14:05:00Z")
     if cluster.context.is_standby:
         return failed("a standby cluster has the data of its source; restore that, or promote this one first")
@@ -157,13 +158,6 @@ def _begin(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return pending("there is no healthy primary")
     step = OperationStep(name=PREPARE, before=origin(cluster, leader))
     return running(SEARCHING, step, _start(cluster, operation, leader))
-
-
-def _has_zone(text: str) -> bool:
-    try:
-        return datetime.fromisoformat(text).tzinfo is not None
-    except ValueError:
-        return False
 
 
 def _begin_without_server(cluster: Cluster, operation: PostgresOperation, causes: str) -> Progress:

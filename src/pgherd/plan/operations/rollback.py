@@ -35,6 +35,7 @@ from pgjobs import ROLLBACK, Goal, Request
 from pgjobs import Phase as JobPhase
 from pgjobs.cutover import ANY_CHANGES, RollbackArguments
 from pgjobs.keys import UPGRADE_FAILED_AT
+from pgjobs.values import format_time
 
 ROLL_BACK = "the former data lead"
 
@@ -191,4 +192,4 @@ def _rollback_steps(
     )
     if is_marked or cluster.postgresql.spec.postgresql.version == version:
         return (change,)
-    return annotate(cluster, {UPGRADE_FAILED_AT: cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")}, operation.reason), change
+    return annotate(cluster, {UPGRADE_FAILED_AT: format_time(cluster.now)}, operation.reason), change

@@ -21,6 +21,7 @@ from pgherd.plan.operations.progress import Progress
 from pgherd.plan.operations.stages import has_advanced, mark_of, time_without_progress
 from pgherd.plan.operations.steps import NoteProgress, ProtectOperation
 from pgherd.plan.steps import PatchObject
+from pgjobs.values import format_time
 
 NOTED_EVERY = timedelta(minutes=1)
 """Progress that changes nothing else is recorded at this interval."""
@@ -57,7 +58,7 @@ def _status(cluster: Cluster, operation: PostgresOperation, progress: Progress) 
 
     The name of a step is an identifier, so the step also keeps the message with which it began.
     """
-    now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
+    now = format_time(cluster.now)
     ended = progress.phase in (Phase.SUCCEEDED, Phase.FAILED)
     steps = [_ended(step, now, progress.phase) if ended or progress.steps else step for step in operation.status.steps]
     steps += [

@@ -50,6 +50,7 @@ from pgjobs import Phase as JobPhase
 from pgjobs.cutover import UpgradeArguments
 from pgjobs.declared import NOTHING
 from pgjobs.keys import UPGRADE_FAILED_AT, UPGRADE_SUCCEEDED_AT
+from pgjobs.values import format_time
 
 FIRST_CHECK = "check before the former data go"
 CHECK, UPGRADE = "check", "upgrade the primary"
@@ -88,7 +89,7 @@ def prevent_retry(cluster: Cluster, operation: PostgresOperation, progress: Prog
         return progress
     if not (is_logical(operation) or operation.metadata.deleting) and _may_repeat(cluster, operation):
         return progress
-    mark = annotate(cluster, {UPGRADE_FAILED_AT: cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")}, progress.message)
+    mark = annotate(cluster, {UPGRADE_FAILED_AT: format_time(cluster.now)}, progress.message)
     return replace(progress, act=(*progress.act, mark), harmless=True)
 
 
@@ -238,7 +239,7 @@ def _conclude(switch: Switch, missing: str) -> Progress:
     elif primary.name != switch.name and (switch.report is not None or switch.has_lost_volume):
         # Only that member runs the last step, and only while it leads. Each promotion collects statistics.
         message += f"; {switch.name} lost the lead before it had finished, so run {UPDATE} in {primary.name}"
-    now = cluster.now.strftime("%Y-%m-%dT%H:%M:%SZ")
+    now = format_time(cluster.now)
     mark = annotate(cluster, {UPGRADE_SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
     return succeeded("; ".join(filter(None, (message, missing, rollback_hint(cluster)))), mark)
 

@@ -13,7 +13,8 @@ from pgherd.plan.pair.observation import leader_server, source_name
 from pgherd.plan.pair.right_to_write import Action, Hold
 from pgjobs import writer
 from pgjobs.replication import Cause
-from pgjobs.writer import SILENCE, Record, format_lsn
+from pgjobs.values import format_lsn
+from pgjobs.writer import SILENCE, Record
 
 _RECREATE = "save the rows that you need, delete this cluster with pgherd delete, and recreate it as a standby"
 _START_AGAIN = "delete this cluster and its volume claims, and recreate it as a standby"

@@ -35,6 +35,7 @@ from pgherd.facts.reports.upgrades import PreviousData, previous_data
 from pgherd.fields.operation_stages import StageName
 from pgjobs.diverged import Diverged
 from pgjobs.keys import UPGRADE_SUCCEEDED_AT
+from pgjobs.values import parse_time
 
 ROLLBACK_PERIOD = timedelta(days=7)
 _LAST_TIME = datetime.max.replace(tzinfo=UTC) - 2 * ROLLBACK_PERIOD
@@ -139,15 +140,6 @@ def has_volume(observed: Observed, member: str) -> bool:
     return claim is not None and bool(claim.spec.volume_name or (instance is not None and instance.running))
 
 
-def parse_time(text: str | None) -> datetime | None:
-    """Read a time that a user may have edited. One without a zone is in UTC."""
-    try:
-        time = datetime.fromisoformat(text or "")
-    except ValueError:
-        return None
-    return time if time.tzinfo else time.replace(tzinfo=UTC)
-
-
 def _serves_current_data(observed: Observed, instance: Instance) -> bool:
     """True if the member's report is complete. A pod reports before Patroni starts and sets the role."""
     if not instance.is_healthy or instance.status is None or not instance.role:
@@ -181,7 +173,8 @@ def _success(observed: Observed, copy: CopyRecord) -> datetime | None:
     if (operation := _operation(observed, copy)) is not None:
         is_success = operation.spec.action == "Upgrade" and operation.status.phase == Phase.SUCCEEDED
         return parse_time(operation.status.completion_time) if is_success else None
-    noted = parse_time(observed.resource.metadata.annotations.get(UPGRADE_SUCCEEDED_AT)) if observed.resource else None
+    annotations = observed.resource.metadata.annotations if observed.resource else {}
+    noted = parse_time(annotations.get(UPGRADE_SUCCEEDED_AT), default_zone=UTC)  # a user may have edited it
     is_later = noted is not None and copy.since is not None and copy.since <= noted < _LAST_TIME
     return noted if is_later else None
 

@@ -13,6 +13,7 @@ from pgherd.facts.reports.inspection import inspection
 from pgherd.facts.reports.slowness import slowness
 from pgherd.plan.plan import DerivedCondition
 from pgjobs.inspection import NO_REPORT
+from pgjobs.values import format_time
 
 
 def responsiveness_conditions(observed: Observed, now: datetime) -> Sequence[DerivedCondition]:
@@ -21,7 +22,7 @@ def responsiveness_conditions(observed: Observed, now: datetime) -> Sequence[Der
     The message has no figures, so it changes only when the cause does.
     """
     if kills := recent_memory_kills(observed.pods, now):
-        killed = "; ".join(f"{name} ran out of memory at {at:%Y-%m-%dT%H:%M:%SZ}" for name, at in kills.items())
+        killed = "; ".join(f"{name} ran out of memory at {format_time(at)}" for name, at in kills.items())
         message = f"{killed} (OOMKilled). For the fix, run pgherd slow {observed.key.name}"
         return (DerivedCondition(ConditionType.RESPONSIVE, False, Reason.OUT_OF_MEMORY, message),)
     reports = {instance.name: report for instance in observed.instances if (report := slowness(instance.member))}

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.facts.objects.tenants import Answer, DatabaseRequest, RequestStatus, TenantReason, TimedCondition
+from pgjobs.values import format_time
 
 READY, RECONCILING, STALLED = "Ready", "Reconciling", "Stalled"
 PATIENCE = timedelta(minutes=1)
@@ -66,6 +67,6 @@ def _condition(request: DatabaseRequest, kind: str, state: str, answer: Answer, 
         status=state,
         reason=answer.reason.value,
         message=answer.message[:LONGEST_MESSAGE],
-        last_transition_time=since or now.strftime("%Y-%m-%dT%H:%M:%SZ"),
+        last_transition_time=since or format_time(now),
         observed_generation=request.metadata.generation,
     )

@@ -22,6 +22,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Wait
 from pgherd.plan.volumes.growth import Size, desired_size
 from pgjobs.keys import VOLUME_ADJUSTED, VOLUME_ASKED
+from pgjobs.values import parse_time
 
 LATER = "later"
 """Suffix of that annotation while AWS accepts no changes."""
@@ -126,7 +127,5 @@ def _adjusted(cluster: Cluster, size: Size, present: int) -> VolumeSpec | None:
 
 def _patience(asked: str, now: datetime, pause: timedelta) -> float:
     """Seconds until AWS is asked again."""
-    try:
-        return (datetime.fromisoformat(asked) + pause - now).total_seconds()
-    except (ValueError, TypeError):
-        return 0.0
+    time = parse_time(asked)
+    return (time + pause - now).total_seconds() if time else 0.0

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from datetime import datetime
-
 from pgherd.client.operations.requests import of_cluster
 from pgherd.client.views.overview import find
 from pgherd.ui.page_request import Page, PageRequest
+from pgjobs.values import parse_time
 
 MARKS = {"Succeeded": "healthy", "Failed": "failed"}
 
@@ -23,15 +22,11 @@ async def migrations(request: PageRequest) -> Page:
             "phase": one.status.phase or "Pending",
             "mark": MARKS.get(one.status.phase, "changing"),
             "message": one.status.message,
-            "began": _time(one.status.start_time),
-            "ended": _time(one.status.completion_time),
-            "cancellations": [(_time(step.start_time), step.message) for step in one.status.steps[1:]],
+            "began": parse_time(one.status.start_time),
+            "ended": parse_time(one.status.completion_time),
+            "cancellations": [(parse_time(step.start_time), step.message) for step in one.status.steps[1:]],
         }
         for one in await of_cluster(request.session, request.key.name)
         if one.spec.action == "Migrate"
     ]
     return Page("migrations.html", {"key": request.key, "runs": runs}, request.key, live=True)
-
-
-def _time(text: str | None) -> datetime | None:
-    return datetime.fromisoformat(text) if text else None

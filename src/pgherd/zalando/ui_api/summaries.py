@@ -7,6 +7,7 @@ from typing import Any
 
 from pgherd.client.objects import Object, at_path
 from pgherd.columns import UNPROCESSED
+from pgjobs.values import parse_lsn
 
 LOAD_BALANCERS = (
     "enableMasterLoadBalancer",
@@ -46,7 +47,7 @@ def summary(resource: Object) -> dict[str, Any]:
 
 def base_backup(backup: Mapping[str, Any]) -> dict[str, Any]:
     """Convert an entry of ``pgarchive list --json`` (spec deployment 1.7)."""
-    start, stop = (_position(str(backup[key])) for key in ("startLsn", "finishLsn"))
+    start, stop = (parse_lsn(str(backup[key])) for key in ("startLsn", "finishLsn"))
     timeline = int(backup["timeline"])
     return {
         "name": backup["name"],
@@ -57,11 +58,6 @@ def base_backup(backup: Mapping[str, Any]) -> dict[str, Any]:
         "wal_segment_offset_backup_start": f"{start % SEGMENT:08X}",
         "wal_segment_offset_backup_stop": f"{stop % SEGMENT:08X}",
     }
-
-
-def _position(text: str) -> int:
-    high, _, low = text.partition("/")
-    return (int(high, 16) << 32) + int(low, 16)
 
 
 def _segment(timeline: int, position: int) -> str:

@@ -71,6 +71,7 @@ from pgherd_instance.postgres import connection
 from pgherd_instance.system import progress_file, whole_files
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs import REQUEST_BACKUP, Request
+from pgjobs.values import format_time
 
 TAG = "archive"
 BACKUPS = "backups.json"
@@ -89,7 +90,6 @@ OVERDUE = 3 * 3600
 """Seconds after which the last hourly check no longer counts."""
 _OUTCOME = ("unsaved", "tried", "answered", "settings", "kept")
 """The recorded facts that are about this member's last run, and not about the archive."""
-_TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 switched_off = False
 """True if ``archive_mode`` is off. Set only in Patroni's process, which computes the parameters."""
@@ -150,7 +150,7 @@ def _lag(data: Path) -> dict[str, Any]:
     if (until := archived_until(data)) is None:
         return {}
     is_recent = time.time() < until + USUAL_LAG
-    return {"within": USUAL_LAG} if is_recent else {"behind": datetime.fromtimestamp(until, UTC).strftime(_TIME)}
+    return {"within": USUAL_LAG} if is_recent else {"behind": format_time(datetime.fromtimestamp(until, UTC))}
 
 
 def awaits_first_attempt(data: Path) -> bool:
@@ -190,7 +190,7 @@ def _dated(check: Check, previous: dict[str, Any]) -> dict[str, Any]:
     present = summary_of(check.contents, check.broken)
     earlier = {key: value for key, value in previous.items() if key not in _OUTCOME}
     is_unchanged = present == {key: value for key, value in earlier.items() if key != "found"}
-    return earlier if is_unchanged else {**present, "found": check.began.strftime(_TIME)}
+    return earlier if is_unchanged else {**present, "found": format_time(check.began)}
 
 
 def summary_of(contents: Contents, broken: str) -> dict[str, Any]:
@@ -199,12 +199,12 @@ def summary_of(contents: Contents, broken: str) -> dict[str, Any]:
     facts: dict[str, Any] = {"broken": broken} if broken else {}
     if contents.backups:
         newest = max(contents.backups, key=lambda backup: backup.finished)
-        facts |= {"backup": newest.finished.strftime(_TIME)}
-        facts |= {"since": possible[0].start.strftime(_TIME)} if possible else {}
+        facts |= {"backup": format_time(newest.finished)}
+        facts |= {"since": format_time(possible[0].start)} if possible else {}
         gaps = [(previous.end, later.start) for previous, later in pairwise(possible) if previous.end < later.start]
         if len(gaps) > GAPS:
             gaps[: 1 - GAPS] = [(gaps[0][0], gaps[-GAPS][1])]
-        facts |= {"gaps": [[edge.strftime(_TIME) for edge in gap] for gap in gaps]} if gaps else {}
+        facts |= {"gaps": [[format_time(edge) for edge in gap] for gap in gaps]} if gaps else {}
         choice = choose(contents, Target())
         seconds = round(replace(choice, wal_size=0).seconds) if isinstance(choice, Choice) else 0
         facts |= {"restore": seconds} if seconds > QUICK_RESTORE else {}
@@ -212,14 +212,14 @@ def summary_of(contents: Contents, broken: str) -> dict[str, Any]:
         facts |= {"corrupt": f"{', '.join(newest.corrupt_pages)} on {newest.hostname}"} if newest.corrupt_pages else {}
         facts |= {"unverified": newest.unchecked} if newest.unchecked else {}
     if attempt := contents.last_proof:
-        facts |= {"tested": attempt.backup.strftime(_TIME)}
-        facts |= {} if attempt.passed else {"test_failed": attempt.stored.strftime(_TIME)}
+        facts |= {"tested": format_time(attempt.backup)}
+        facts |= {} if attempt.passed else {"test_failed": format_time(attempt.stored)}
     return facts
 
 
 def record_failure(data: Path, problem: object, request: str = "") -> None:
     """Record a failed base backup. A request counts as answered: the user decides whether to retry."""
-    failure = {"unsaved": str(problem), "tried": datetime.now(UTC).strftime(_TIME)}
+    failure = {"unsaved": str(problem), "tried": format_time(datetime.now(UTC))}
     _write(data, {**_backups(data), **failure, **_answered(data, request)})
     _delete_request(data, request)
 

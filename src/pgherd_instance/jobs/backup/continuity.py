@@ -18,9 +18,10 @@ from pgarchive import server
 from pgarchive.archiver.wal_directory import WalDirectory
 from pgarchive.choose import windows
 from pgarchive.contents import Contents
-from pgarchive.names import Segment, Timeline, is_segment, parse_lsn
+from pgarchive.names import Segment, Timeline, is_segment
 from pgarchive.segment_index import SegmentIndex
 from pgherd_instance.postgres import connection
+from pgjobs.values import parse_lsn
 
 CURRENT_SEGMENT = "SELECT pg_walfile_name(pg_current_wal_flush_lsn())"
 REPLAYED = "SELECT pg_last_wal_replay_lsn()::text"

@@ -42,6 +42,7 @@ from pgherd_instance.postgres import archive_copy, connection, older_server, rec
 from pgherd_instance.postgres.replay_check import ShortReplay
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.volume import major_of
+from pgjobs.values import parse_time
 
 logger = logging.getLogger(__name__)
 
@@ -196,17 +197,13 @@ def _time(text: str) -> datetime | None:
     """Parse the target time. Raises ConfigurationError without a zone: assuming the pod's could shift it by hours."""
     if not text:
         return None
-    try:
-        time = datetime.fromisoformat(text)
-    except ValueError:
-        time = None
-    if time is None or time.tzinfo is None:
+    if parse_time(text) is None:
         raise ConfigurationError(
             "spec.clone.timestamp",
             f"{text!r} is not a timestamp with a time zone",
             "write it like 2026-12-16T13:57:40+01:00",
         )
-    return time
+    return datetime.fromisoformat(text)  # in the zone that the user wrote
 
 
 def _find_in_either(variables: Mapping[str, str], target: Target) -> Found:

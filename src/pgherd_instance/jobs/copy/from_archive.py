@@ -18,7 +18,6 @@ from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
 from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError
-from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import is_own
 from pgarchive.restore import fallback, restore
 from pgarchive.store import PATIENCE, SHORT_PATIENCE
@@ -29,6 +28,7 @@ from pgherd_instance.jobs.copy import basebackup, copy_progress, new_data, space
 from pgherd_instance.postgres import connection, older_server, unproven_data
 from pgherd_instance.system import termination_log
 from pgherd_instance.system.volume import VolumeLayout
+from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 

@@ -25,6 +25,7 @@ from pgarchive.succession.latest import find_continued
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.jobs.copy import predecessor
 from pgherd_instance.jobs.copy.predecessor import Undecided
+from pgjobs.values import format_time
 
 FOR_COPY = 60.0
 """Seconds for which a recovery waits for an unreachable copy, if the first store can restore the cluster."""
@@ -181,7 +182,7 @@ class Sources:
         if decision is None:
             return ""
         edit = "move the fields of spec.backup.copy to spec.backup and remove copy, or create its bucket again, empty"
-        last = f"{last_commit(decision.found):%Y-%m-%dT%H:%M:%SZ}"
+        last = format_time(last_commit(decision.found))
         return f". That store may have later commits than the copy, whose last is from {last}. If it is lost: {edit}"
 
     def require_unchanged(self, decision: Decision) -> None:

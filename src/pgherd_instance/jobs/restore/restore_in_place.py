@@ -22,7 +22,6 @@ from pgarchive.errors import ArchiveError, Unavailable
 from pgarchive.history import Generation
 from pgarchive.holds import Hold
 from pgarchive.locate import Refusal, locate
-from pgarchive.names import parse_lsn
 from pgarchive.ownership.guard import require_owner
 from pgarchive.system import environment
 from pgarchive.system.progress import duration
@@ -39,6 +38,7 @@ from pgherd_instance.postgres.replay import beside_original, replay
 from pgherd_instance.postgres.replay_check import ShortReplay
 from pgherd_instance.system import disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
+from pgjobs.values import parse_lsn
 
 SPACE_FACTOR = 1.2
 """Disk space that a restore needs, relative to the size of the data. Recovery also writes WAL."""

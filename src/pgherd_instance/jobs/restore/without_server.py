@@ -11,7 +11,7 @@ import re
 from dataclasses import replace
 
 from pgarchive.archiver.disk import request_backup
-from pgarchive.names import Segment, parse_lsn
+from pgarchive.names import Segment
 from pgarchive.system.durability import sync
 from pgarchive.system.progress import listening
 from pgherd_instance.dcs.client import Dcs
@@ -26,6 +26,7 @@ from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.system.volume import major_of
 from pgjobs import Phase
 from pgjobs.cutover import CutoverResult, RestoreArguments
+from pgjobs.values import parse_lsn
 
 _END = re.compile(r"statistics between \S+ and ([0-9A-F]+/[0-9A-F]+)")
 _MISSING = re.compile(r'could not find file "([0-9A-F]{24})"')

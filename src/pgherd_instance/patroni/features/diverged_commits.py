@@ -43,7 +43,8 @@ from pgherd_instance.system import wal_volume, whole_files
 from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.volume import ACKNOWLEDGED, VolumeLayout, major_of
 from pgjobs.diverged import TAG, Diverged
-from pgjobs.writer import End, Position, fork_of, format_lsn
+from pgjobs.values import format_lsn, format_time
+from pgjobs.writer import End, Position, fork_of
 
 logger = logging.getLogger(__name__)
 
@@ -230,9 +231,9 @@ def _examine(
             logger.info("no acknowledged commit needs a copy; commits %s: %d", place, found.count)
             return None
         count = "1 commit" if found.count == 1 else f"{found.count} commits"
-        commits, last = f"{count} {place}, the last at {found.last.time:%Y-%m-%dT%H:%M:%SZ}", str(found.last)
+        commits, last = f"{count} {place}, the last at {format_time(found.last.time)}", str(found.last)
     name = hashlib.sha256(f"{own.identifier} {own.timeline} {last}".encode()).hexdigest()[:8]
-    return Diverged(name, f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}", commits, major_of(Path(server.data_dir)))
+    return Diverged(name, format_time(datetime.now(UTC)), commits, major_of(Path(server.data_dir)))
 
 
 def _is_primary(cursor: Any) -> bool:

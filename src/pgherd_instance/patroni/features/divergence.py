@@ -21,7 +21,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from pgarchive.names import Segment, history_file, parse_lsn
+from pgarchive.names import Segment, history_file
+from pgjobs.values import parse_lsn
 
 RECORD_HEADER = 24
 """Size in bytes. The last four are the checksum of the whole record."""

@@ -17,8 +17,9 @@ from patroni.dcs import slot_name_from_member_name
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
 from pgarchive.archiver.wal_directory import MARKS, WalDirectory
-from pgarchive.names import Segment, format_lsn, is_segment
+from pgarchive.names import Segment, is_segment
 from pgherd_instance.jobs.backup import archive_status
+from pgjobs.values import format_lsn
 
 logger = logging.getLogger(__name__)
 

@@ -11,8 +11,8 @@ from __future__ import annotations
 
 import json
 import logging
-import time
 from collections.abc import Mapping
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +22,7 @@ from pgherd_instance.patroni.features.client_slots import SLOTS
 from pgherd_instance.patroni.features.slot_handover import HANDOVER
 from pgherd_instance.system.patching import Original, wrap
 from pgjobs.slots import CLIENT_SLOTS, LOST, LOST_SLOTS, PRESENT
+from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
 
@@ -59,7 +60,7 @@ class Losses:
         if SLOTS.of_primary is not None:
             clients = dict.fromkeys(sorted(SLOTS.of_primary.keys() - declared), PRESENT)
             clients |= {name: LOST for name in known if name in missing or (name in recorded and known[name] == LOST)}
-        losses = dict.fromkeys(self.missing | missing, time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime()))
+        losses = dict.fromkeys(self.missing | missing, format_time(datetime.now(UTC)))
         losses |= {name: at for name, at in recorded.items() if name in declared or clients.get(name) == LOST}
         if (losses, clients) != (recorded, known):
             others = {key: value for key, value in config.data.items() if key != CLIENT_SLOTS}

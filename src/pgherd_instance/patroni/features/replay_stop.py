@@ -20,11 +20,11 @@ from typing import Any
 
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
-from pgarchive.names import format_lsn
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.patching import Original, wrap
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs.member_settings import SECTION, STOP_AT, STOP_TAG, StopState
+from pgjobs.values import format_lsn
 
 logger = logging.getLogger(__name__)
 

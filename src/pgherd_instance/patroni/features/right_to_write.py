@@ -28,11 +28,12 @@ from patroni.dcs import RemoteMember
 from patroni.postgresql.rewind import REWIND_STATUS
 from patroni.utils import patch_config
 
-from pgarchive.names import history_file, parse_lsn
+from pgarchive.names import history_file
 from pgherd_instance.patroni.features import lost_commits
 from pgherd_instance.patroni.features.right_to_lead import was_chosen
 from pgherd_instance.system.patching import Original, wrap
 from pgjobs import writer
+from pgjobs.values import parse_lsn
 from pgjobs.writer import ZERO, End, Position, Record
 
 logger = logging.getLogger(__name__)

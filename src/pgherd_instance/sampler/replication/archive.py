@@ -20,6 +20,7 @@ from pgarchive.ownership import heartbeat
 from pgarchive.system import environment
 from pgherd_instance.sampler.replication.reading import Obstacle, Offer
 from pgjobs.replication import Cause
+from pgjobs.values import format_time
 
 PATIENCE = 3.0
 """Seconds for which a request is repeated."""
@@ -40,7 +41,7 @@ def offer(archive: Archive, identifier: str, timeline: int, position: int, size:
     """Compare the archive with data that has reached ``position``, in segments of ``size``. Raises ArchiveError."""
     recorded = switches.read(archive.stores).switches
     if recorded and recorded[-1].target.identifier != identifier:
-        return Obstacle(Cause.OTHER_DATA, f"the archive records the change at {recorded[-1].time:%Y-%m-%dT%H:%M:%SZ}")
+        return Obstacle(Cause.OTHER_DATA, f"the archive records the change at {format_time(recorded[-1].time)}")
     followed = replay_path.latest_timeline(archive.wal, Timeline(timeline))
     if not followed.includes(timeline, position):
         return Obstacle(Cause.DIVERGED, f"timeline {followed.number} does not continue this data")

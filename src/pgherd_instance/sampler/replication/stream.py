@@ -9,10 +9,10 @@ from collections.abc import Mapping
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from pgarchive.names import parse_lsn
 from pgherd_instance.sampler.replication.reading import Obstacle, Offer, Reading
 from pgherd_instance.sampler.server import APPLICATION
 from pgjobs.replication import Cause
+from pgjobs.values import parse_lsn
 
 LONGEST_SILENCE = 33.0
 """Seconds between two messages of a quiet source. A receiver asks for one after half of ``wal_receiver_timeout``."""

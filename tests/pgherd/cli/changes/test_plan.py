@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 import yaml
 
-from pgherd.api.windows import read_opening
 from pgherd.cli.actions.operations import OperationRequest, ask
 from pgherd.cli.changes.apply import ApplyOptions, apply
 from pgherd.cli.changes.now import run_pending
@@ -27,6 +26,7 @@ from pgherd.kube.resources import (
     SERVICES,
 )
 from pgjobs.keys import MAINTENANCE_UNTIL
+from pgjobs.values import parse_time
 from tests.pgherd.cli.servers import ROOT, Server
 
 pytestmark = pytest.mark.system
@@ -98,7 +98,7 @@ async def test_now_is_recorded_on_the_cluster_with_its_expiry(server: Server) ->
     assert MAINTENANCE_UNTIL not in before.metadata.annotations
     await run_pending(server.invocation, NAME, yes=True, dry_run=False)
     after = await server.kube.get(POSTGRESQLS.at("default", NAME))
-    until = read_opening(after.metadata.annotations[MAINTENANCE_UNTIL])
+    until = parse_time(after.metadata.annotations[MAINTENANCE_UNTIL])
     assert until is not None
     assert timedelta(minutes=50) < until - datetime.now(UTC) <= timedelta(hours=1)
 

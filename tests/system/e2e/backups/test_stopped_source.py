@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from pgjobs.keys import RECOVERY_REVIEWED, SOURCE_HIBERNATED_AT, SOURCE_IS_GONE
-from pgjobs.writer import format_lsn
+from pgjobs.values import format_lsn
 from tests.support.platform.clusters import Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.servers.etcd_server import Etcd, etcd_server

@@ -14,6 +14,7 @@ from pgherd_instance.jobs.transfer.servers.sides import Transfer
 from pgherd_instance.system import whole_files
 from pgjobs.differences import Comparison, Difference, unaccepted
 from pgjobs.transfer import TransferResult
+from pgjobs.values import format_time
 
 REPORTED = 30
 
@@ -27,7 +28,7 @@ def read(transfer: Transfer) -> Comparison | None:
 
 
 def write(transfer: Transfer, differences: Iterable[Difference]) -> None:
-    comparison = Comparison(at=f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}", differences=tuple(differences))
+    comparison = Comparison(at=format_time(datetime.now(UTC)), differences=tuple(differences))
     whole_files.write(transfer.directory / _file(transfer), msgspec.json.encode(comparison).decode(), 0o600)
 
 
