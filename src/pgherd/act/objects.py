@@ -206,7 +206,7 @@ async def patch_object(kube: Kube, step: PatchObject) -> None:
     ref = resource_of(step.kind).at(step.namespace, step.name)
     with suppress(NotFound):
         if step.uid:
-            await _patch_only(kube, ref, step.patch, step.uid)
+            await _patch_only(kube, ref, step.patch, step.uid, step.resource_version)
         else:
             await kube.patch(ref, step.patch, subresource=step.subresource, version=step.resource_version)
 
@@ -226,13 +226,13 @@ async def resize(kube: Kube, step: ResizePod) -> None:
             await _patch_only(kube, ref, {"metadata": {"annotations": refused.annotation}}, step.uid)
 
 
-async def _patch_only(kube: Kube, ref: Ref[Any], patch: Manifest, uid: str) -> None:
-    """Patch the object with this UID. Raises Conflict if it was replaced.
+async def _patch_only(kube: Kube, ref: Ref[Any], patch: Manifest, uid: str, version: str = "") -> None:
+    """Patch the object with this UID. Raises Conflict if it was replaced, or no longer has a given ``version``.
 
     A UID in the patch acts as a precondition. API servers report a mismatch as a conflict or as an immutable field.
     """
     try:
-        await kube.patch(ref, {**patch, "metadata": {**patch.get("metadata", {}), "uid": uid}})
+        await kube.patch(ref, {**patch, "metadata": {**patch.get("metadata", {}), "uid": uid}}, version=version)
     except Invalid as refusal:
         current = await kube.get(ref)
         if current.metadata.uid == uid:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -53,6 +54,16 @@ async def test_a_mark_reaches_only_the_observed_pod(kube: Kube) -> None:
     assert "mark" not in await annotations(kube, namespace)
     await patch_object(kube, marking(namespace, uid))
     assert (await annotations(kube, namespace))["mark"] == "set"
+
+
+async def test_a_mark_with_a_uid_also_requires_its_version(kube: Kube) -> None:
+    namespace, uid = await pod(kube)
+    ref = PODS.at(namespace, "a")
+    observed = await kube.get(ref)
+    await kube.patch(ref, {"metadata": {"annotations": {"mark": "newer"}}})
+    with pytest.raises(Conflict):
+        await patch_object(kube, replace(marking(namespace, uid), resource_version=observed.metadata.resource_version))
+    assert (await annotations(kube, namespace))["mark"] == "newer"
 
 
 async def test_a_refusal_by_the_server_itself_is_no_conflict(kube: Kube) -> None:
