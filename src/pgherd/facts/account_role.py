@@ -19,6 +19,7 @@ class AccountRole:
 
     arn: str
     is_managed: bool
+    uid: str
     resource_version: str
 
     @staticmethod
@@ -31,7 +32,8 @@ class AccountRole:
             if f"f:{IRSA_ANNOTATION}" in entry.get("fieldsV1", {}).get("f:metadata", {}).get("f:annotations", {})
         }
         is_ours = bool(managers) and managers <= {MANAGER, *ZALANDO_MANAGERS}
-        return AccountRole(arn, is_ours or arn in ("", annotations.get(WRITTEN_ROLE)), metadata["resourceVersion"])
+        is_managed = is_ours or arn in ("", annotations.get(WRITTEN_ROLE))
+        return AccountRole(arn, is_managed, metadata["uid"], metadata["resourceVersion"])
 
     def is_outdated(self, config: OperatorConfiguration) -> bool:
         """True if it must follow ``irsa_role_arn``. Without that option, a role in the account's definition stays."""

@@ -25,6 +25,7 @@ from pgherd.desired.poolers.settings import pooler_user, poolers
 from pgherd.desired.streams.event_streams import desired_event_streams
 from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
+from pgherd.plan.annotate import annotate_member
 from pgherd.plan.apply import is_foreign
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import template_of
@@ -32,7 +33,7 @@ from pgherd.plan.comparison.zalando_children import child_differences, keeps_its
 from pgherd.plan.databases.secrets import is_mirror, without_content
 from pgherd.plan.members.zalando_statefulset import is_unmarked, pod_reasons, statefulset_differences, unmarked_pods
 from pgherd.plan.poolers.settings import with_present_template
-from pgherd.plan.steps import Adopt, Adoption, Manifest, PatchObject, Step
+from pgherd.plan.steps import Adopt, Adoption, Manifest, Step
 from pgjobs.keys import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON, TAKEN_OVER, TEMPLATE_DIGEST
 
 
@@ -122,12 +123,6 @@ def plan_marks(cluster: Cluster) -> Iterator[Step]:
             if reasons
             else {TEMPLATE_DIGEST: digest}
         )
-        yield PatchObject(
-            reason=f"it was created from another template: {', '.join(reasons)}" if reasons else "it is up to date",
-            kind="Pod",
-            namespace=cluster.observed.key.namespace,
-            name=instance.name,
-            uid=instance.uid,
-            patch={"metadata": {"annotations": marks}},
-            what="ask for a rolling update" if reasons else "mark as up to date",
-        )
+        reason = f"it was created from another template: {', '.join(reasons)}" if reasons else "it is up to date"
+        what = "ask for a rolling update" if reasons else "mark as up to date"
+        yield annotate_member(cluster.observed, instance, marks, reason, what)

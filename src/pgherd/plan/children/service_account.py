@@ -14,10 +14,11 @@ from pgherd.desired.pods.service_account import account_name, desired_shared
 from pgherd.errors import Fault
 from pgherd.facts.account_role import IRSA_ANNOTATION
 from pgherd.facts.observed import Observed
+from pgherd.plan.annotate import Target, annotate
 from pgherd.plan.apply import MISSING
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.plan import Blocked
-from pgherd.plan.steps import Apply, PatchObject, Step
+from pgherd.plan.steps import Apply, Step
 from pgjobs.keys import ROLLING_UPDATE_FLAG, WRITTEN_ROLE
 
 SHARED_KINDS = ("ServiceAccount", "RoleBinding")
@@ -37,15 +38,11 @@ def plan_account_role(cluster: Cluster) -> Iterator[Step]:
     """Set or remove the IAM role of an existing account, unless a user has chosen it."""
     role, desired = cluster.observed.account_role, cluster.config.aws_or_gcp.irsa_role_arn
     if role is not None and role.is_outdated(cluster.config):
-        yield PatchObject(
-            reason="it differs from the option irsa_role_arn",
-            kind="ServiceAccount",
-            namespace=cluster.observed.key.namespace,
-            name=account_name(cluster.context),
-            resource_version=role.resource_version,
-            patch={"metadata": {"annotations": dict.fromkeys((IRSA_ANNOTATION, WRITTEN_ROLE), desired or None)}},
-            what=f"{'set' if desired else 'remove'} the annotation {IRSA_ANNOTATION}",
-        )
+        namespace, name = cluster.observed.key.namespace, account_name(cluster.context)
+        account = Target("ServiceAccount", namespace, name, role.uid, role.resource_version)
+        changes = dict.fromkeys((IRSA_ANNOTATION, WRITTEN_ROLE), desired or None)
+        what = f"{'set' if desired else 'remove'} the annotation {IRSA_ANNOTATION}"
+        yield annotate(account, changes, "it differs from the option irsa_role_arn", what, if_unchanged=True)
 
 
 def account_role_warnings(observed: Observed, ctx: Context) -> Iterator[FieldWarning]:

@@ -19,8 +19,9 @@ from collections.abc import Iterator, Sequence
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.instances import Instance
+from pgherd.plan.annotate import annotate_member
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.steps import PatchObject, SetSuperuserPassword, Step, Wait
+from pgherd.plan.steps import SetSuperuserPassword, Step, Wait
 from pgjobs.keys import ROLLING_UPDATE_FLAG, ROLLING_UPDATE_REASON
 
 RECHECK = 10.0
@@ -83,12 +84,4 @@ def _flags(cluster: Cluster, roles: Sequence[str]) -> Iterator[Step]:
         if role and not instance.flagged and not instance.terminating:
             reason = f"it was started with another password of role {role}"
             marks = {ROLLING_UPDATE_FLAG: "true", ROLLING_UPDATE_REASON: reason}
-            yield PatchObject(
-                reason=reason,
-                kind="Pod",
-                namespace=cluster.observed.key.namespace,
-                name=instance.name,
-                uid=instance.uid,
-                patch={"metadata": {"annotations": marks}},
-                what="ask for a rolling update",
-            )
+            yield annotate_member(cluster.observed, instance, marks, reason, "ask for a rolling update")

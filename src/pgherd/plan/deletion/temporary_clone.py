@@ -11,10 +11,11 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from pgherd.facts.temporary_clone import awaits_refresh, expiry_of, lifetime_of
+from pgherd.plan.annotate import annotate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.deletion.tear_down import confirmation, unconfirmed
 from pgherd.plan.plan import Blocked
-from pgherd.plan.steps import Delete, PatchObject, Step
+from pgherd.plan.steps import Delete, Step
 from pgjobs.keys import CLONE_LIFETIME, CLONE_UNTIL
 from pgjobs.values import format_time
 
@@ -53,17 +54,10 @@ def _may_become_ready(cluster: Cluster, until: datetime) -> bool:
 
 
 def _begin_lifetime(cluster: Cluster, until: datetime) -> Step:
-    resource, key = cluster.observed.resource, cluster.observed.key
+    resource = cluster.observed.resource
     assert resource is not None
-    return PatchObject(
-        reason="the temporary clone is ready",
-        kind="postgresql",
-        namespace=key.namespace,
-        name=key.name,
-        patch={"metadata": {"annotations": {CLONE_UNTIL: format_time(until), CLONE_LIFETIME: None}}},
-        what="set the expiry time",
-        resource_version=resource.metadata.resource_version,
-    )
+    changes = {CLONE_UNTIL: format_time(until), CLONE_LIFETIME: None}
+    return annotate(resource, changes, "the temporary clone is ready", "set the expiry time", if_unchanged=True)
 
 
 def _end(cluster: Cluster, reason: str) -> Step:
@@ -71,15 +65,8 @@ def _end(cluster: Cluster, reason: str) -> Step:
     resource, key, today = cluster.observed.resource, cluster.observed.key, cluster.now.date().isoformat()
     assert resource is not None
     if unconfirmed(key.name, resource.metadata.annotations, cluster.config, today):
-        return PatchObject(
-            reason=reason,
-            kind="postgresql",
-            namespace=key.namespace,
-            name=key.name,
-            patch={"metadata": {"annotations": confirmation(key.name, cluster.config, today)}},
-            what="confirm the deletion",
-            resource_version=resource.metadata.resource_version,
-        )
+        changes = confirmation(key.name, cluster.config, today)
+        return annotate(resource, changes, reason, "confirm the deletion", if_unchanged=True)
     return Delete(
         reason=reason,
         kind="postgresql",

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from pgherd.facts.observed import Observed
 from pgherd.facts.records.stored_refusals import FailingTrial, StoredRefusal, StoredRefusals, stored_refusals
 from pgherd.facts.trials import ObstacleKind
 from pgherd.facts.verdicts import Outcome, Verdicts
+from pgherd.plan.annotate import annotate_cluster
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject, Step, Wait
 from pgjobs.keys import REFUSALS
@@ -18,12 +18,8 @@ MOST_STORED = 100
 """The annotations of an object share 256 KiB."""
 
 
-@dataclass(frozen=True, kw_only=True)
 class StoreRefusals(PatchObject):
     """Write the annotation with the refusals."""
-
-    kind: str = "postgresql"
-    what: str = f"note {REFUSALS}"
 
     @property
     def is_routine(self) -> bool:
@@ -34,12 +30,7 @@ def plan_verdicts(cluster: Cluster) -> Iterator[Step]:
     observed, verdicts = cluster.observed, cluster.context.verdicts
     text = _to_store(observed, verdicts).text
     if observed.resource is not None and observed.resource.metadata.annotations.get(REFUSALS, "") != text:
-        yield StoreRefusals(
-            reason="the results of trials changed",
-            namespace=observed.key.namespace,
-            name=observed.key.name,
-            patch={"metadata": {"annotations": {REFUSALS: text or None}}},
-        )
+        yield annotate_cluster(observed, {REFUSALS: text or None}, "the results of trials changed", StoreRefusals)
     for reason in dict.fromkeys(one.waits_for for one in verdicts if one.waits_for):
         yield Wait(reason=reason, seconds=RECHECK)
 

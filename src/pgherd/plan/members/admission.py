@@ -19,7 +19,7 @@ Invariant: a copied pod is not deleted before its member has reported. Its init 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 
 from pgherd.facts.admission import (
     all_are_stopped,
@@ -34,10 +34,11 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.objects.view import View
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import StateKey
+from pgherd.plan.annotate import Changes, annotate, annotate_member
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import is_written, made_for, template_of
 from pgherd.plan.explain.diagnosis import cause
-from pgherd.plan.steps import Delete, PatchObject, Step, Wait
+from pgherd.plan.steps import Delete, Step, Wait
 from pgjobs.admission import copied_from, is_stamped, stamp
 from pgjobs.keys import COPY_OF, LAST_RESTORE
 
@@ -63,7 +64,7 @@ def _next_steps(cluster: Cluster) -> Iterator[Step]:
     elif state is None:
         yield from _admit(observed)
     elif any(one.status is not None for one in observed.instances):
-        yield _stamp_state(cluster, state, {})
+        yield _stamp_state(state, {})
     elif awaits_data(observed):
         if _all_are_empty(observed) and _recovers(cluster, state):
             yield from _delete_rights(cluster)
@@ -72,7 +73,7 @@ def _next_steps(cluster: Cluster) -> Iterator[Step]:
         yield from _delete_rights(cluster)
         # In etcd, the cluster has new keys, so the copy of the original's keys describes nothing.
         void = dict.fromkeys(("initialize", "config", "history")) if COPY_OF in state.metadata.annotations else {}
-        yield _stamp_state(cluster, state, {**void, LAST_RESTORE: state.metadata.uid})
+        yield _stamp_state(state, {**void, LAST_RESTORE: state.metadata.uid})
 
 
 def describe_admission(observed: Observed) -> str:
@@ -136,29 +137,15 @@ def _delete(observed: Observed, kind: str, name: str, uid: str) -> Step:
     return Delete(reason=RESTORED, kind=kind, namespace=observed.key.namespace, name=name, uid=uid)
 
 
-def _stamp_state(cluster: Cluster, state: View, changes: Mapping[str, str | None]) -> Step:
-    metadata = state.metadata
-    return PatchObject(
-        reason=RESTORED,
-        kind=cluster.context.store.objects,
-        namespace=metadata.namespace,
-        name=metadata.name,
-        uid=metadata.uid,
-        patch={"metadata": {"annotations": {**changes, **stamp(metadata.namespace, metadata.uid)}}},
-        what="take over Patroni's state",
-    )
+def _stamp_state(state: View, changes: Changes) -> Step:
+    stamped = {**changes, **stamp(state.metadata.namespace, state.metadata.uid)}
+    return annotate(state, stamped, RESTORED, "take over Patroni's state")
 
 
 def _admit(observed: Observed) -> Iterator[Step]:
     for instance in observed.instances:
         request = request_of(instance)
         if request is not None and request.has_data and not is_stamped(instance.annotations, instance.uid):
-            yield PatchObject(
-                reason="its pod and Patroni's state are this cluster's own",
-                kind="Pod",
-                namespace=observed.key.namespace,
-                name=instance.name,
-                uid=instance.uid,
-                patch={"metadata": {"annotations": stamp(observed.key.namespace, instance.uid)}},
-                what="admit the member",
-            )
+            changes = stamp(observed.key.namespace, instance.uid)
+            reason = "its pod and Patroni's state are this cluster's own"
+            yield annotate_member(observed, instance, changes, reason, "admit the member")

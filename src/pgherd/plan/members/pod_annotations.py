@@ -15,9 +15,10 @@ from collections.abc import Iterator
 
 from pgherd.facts.instances import WRITTEN_BY_OTHERS, Instance
 from pgherd.facts.objects.view import fields
+from pgherd.plan.annotate import annotate_member
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.template import is_written, template_of
-from pgherd.plan.steps import PatchObject, Step
+from pgherd.plan.steps import Step
 from pgjobs.keys import TEMPLATE_DIGEST
 
 Changes = dict[str, str | None]
@@ -53,12 +54,5 @@ def _changes(cluster: Cluster) -> Iterator[tuple[Instance, Changes]]:
 
 
 def _patch(cluster: Cluster, pod: Instance, changes: Changes) -> Step:
-    return PatchObject(
-        reason="the annotations of the pod template changed",
-        kind="Pod",
-        namespace=cluster.observed.key.namespace,
-        name=pod.name,
-        uid=pod.uid,
-        patch={"metadata": {"annotations": changes}},
-        what=f"set annotations {', '.join(sorted(changes))}",
-    )
+    what = f"set annotations {', '.join(sorted(changes))}"
+    return annotate_member(cluster.observed, pod, changes, "the annotations of the pod template changed", what)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from pgherd.plan.annotate import annotate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.keys import POD_RETRIED_AT
@@ -23,15 +24,8 @@ class RetryPod(PatchObject):
         return True
 
 
-def plan_refused_pods(cluster: Cluster) -> Iterator[RetryPod]:
+def plan_refused_pods(cluster: Cluster) -> Iterator[PatchObject]:
     statefulset, minute = cluster.observed.statefulset, f"{cluster.now:%Y-%m-%dT%H:%MZ}"
     refusal = cluster.observed.refusal_of(statefulset)
     if statefulset is not None and refusal and statefulset.metadata.annotations.get(POD_RETRIED_AT) != minute:
-        yield RetryPod(
-            reason=refusal,
-            kind="StatefulSet",
-            namespace=statefulset.metadata.namespace,
-            name=statefulset.metadata.name,
-            patch={"metadata": {"annotations": {POD_RETRIED_AT: minute}}},
-            what="ask for another attempt",
-        )
+        yield annotate(statefulset, {POD_RETRIED_AT: minute}, refusal, "ask for another attempt", step=RetryPod)

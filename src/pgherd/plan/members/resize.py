@@ -18,6 +18,7 @@ from pgherd.api.manifest.checks import DATABASE_CONTAINER
 from pgherd.facts.instances import Instance
 from pgherd.facts.objects.pods import Pod
 from pgherd.facts.records.resizes import ResizeRequest, resize_request
+from pgherd.plan.annotate import annotate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.amounts import HALVES, amounts_of, desired_amounts, differing, obstacle, resized_from
 from pgherd.plan.comparison.template import is_written, template_of
@@ -105,15 +106,8 @@ def plan_resizes(cluster: Cluster, recreated: Mapping[str, str]) -> Iterator[Ste
     for pod in filter(None, pods):
         metadata = pod.metadata
         if _is_applied(cluster, pod):
-            yield FinishResize(
-                reason="its node has applied the resize",
-                kind="Pod",
-                namespace=metadata.namespace,
-                name=metadata.name,
-                uid=metadata.uid,
-                patch={"metadata": {"annotations": {TEMPLATE_DIGEST: template_of(cluster.statefulset), RESIZE: None}}},
-                what="record the resize",
-            )
+            changes = {TEMPLATE_DIGEST: template_of(cluster.statefulset), RESIZE: None}
+            yield annotate(pod, changes, "its node has applied the resize", "record the resize", step=FinishResize)
             continue
         step = _resize(cluster, pod)
         if step.patch or _request(cluster, pod) is None:

@@ -25,6 +25,7 @@ from pgherd.facts.records.template_check import REQUIRE, SKIP, Outcome, Record, 
 from pgherd.facts.reports.member_settings import knows_settings
 from pgherd.facts.trials import PATIENCE
 from pgherd.facts.verdicts import Scope
+from pgherd.plan.annotate import annotate
 from pgherd.plan.check_steps import CheckTemplate, DeleteCheck
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.check_pods import CheckPods, failure
@@ -228,14 +229,8 @@ def _obstacle_cure(ctx: Context, failed: str) -> str:
 
 def _write(observed: Observed, record: Record) -> Iterator[PatchObject]:
     if observed.resource is not None and observed.resource.metadata.annotations.get(CHECK_RESULT, "") != record.text:
-        yield PatchObject(
-            reason="the state of the check changed",
-            kind="postgresql",
-            namespace=observed.key.namespace,
-            name=observed.key.name,
-            patch={"metadata": {"annotations": {CHECK_RESULT: record.text or None}}},
-            what=f"note {CHECK_RESULT}",
-        )
+        changes = {CHECK_RESULT: record.text or None}
+        yield annotate(observed.resource, changes, "the state of the check changed", f"note {CHECK_RESULT}")
 
 
 def _hangs(pod: Pod, now: datetime) -> bool:

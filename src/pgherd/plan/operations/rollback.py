@@ -17,6 +17,7 @@ from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.facts.records.previous_copies import Rows
 from pgherd.facts.reports.upgrades import PreviousData, previous_data
 from pgherd.fields.operation_stages import StageName
+from pgherd.plan.annotate import annotate_cluster
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.explain.diagnosis import state
 from pgherd.plan.operations.pod_job import (
@@ -29,7 +30,6 @@ from pgherd.plan.operations.previous_data import member_with_previous_data, sile
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import TakeOver
 from pgherd.plan.operations.switch import Switch, await_members, continue_switch, identifier_of, name_data, origin
-from pgherd.plan.operations.version import annotate
 from pgherd.plan.steps import Step
 from pgjobs import ROLLBACK, Goal, Request
 from pgjobs import Phase as JobPhase
@@ -192,4 +192,4 @@ def _rollback_steps(
     )
     if is_marked or cluster.postgresql.spec.postgresql.version == version:
         return (change,)
-    return annotate(cluster, {UPGRADE_FAILED_AT: format_time(cluster.now)}, operation.reason), change
+    return annotate_cluster(cluster.observed, {UPGRADE_FAILED_AT: format_time(cluster.now)}, operation.reason), change

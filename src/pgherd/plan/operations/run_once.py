@@ -20,10 +20,10 @@ import msgspec
 from pgherd.api.operation import KIND
 from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.volumes.volume_kinds import DATA
+from pgherd.plan.annotate import annotate, annotate_cluster
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import only_checks
 from pgherd.plan.operations.progress import Progress, failed
-from pgherd.plan.operations.version import annotate
 from pgherd.plan.steps import Delete, PatchObject
 from pgjobs.keys import OPERATIONS_RUN
 
@@ -69,7 +69,7 @@ def record_names(cluster: Cluster, starting: Iterable[PostgresOperation]) -> Ite
     generated = tuple(name for name in generated if name in present)
     updated = Record(tuple(dict.fromkeys(declared)), tuple(dict.fromkeys(generated)))
     if updated != (record if _text(cluster) else Record()):
-        yield annotate(cluster, {OPERATIONS_RUN: _encoded(updated)}, ONCE)
+        yield annotate_cluster(cluster.observed, {OPERATIONS_RUN: _encoded(updated)}, ONCE)
 
 
 def copy_names(cluster: Cluster) -> Iterator[PatchObject]:
@@ -78,16 +78,9 @@ def copy_names(cluster: Cluster) -> Iterator[PatchObject]:
     if record is None:
         return
     text = _encoded(Record(record.declared))
-    for name, claim in cluster.observed.volumes_of(DATA).claims.items():
+    for claim in cluster.observed.volumes_of(DATA).claims.values():
         if claim.metadata.annotations.get(OPERATIONS_RUN) != text and not claim.metadata.deleting:
-            yield PatchObject(
-                reason=ONCE,
-                kind="PersistentVolumeClaim",
-                namespace=claim.metadata.namespace,
-                name=name,
-                patch={"metadata": {"annotations": {OPERATIONS_RUN: text}}},
-                what="record the operations that have run",
-            )
+            yield annotate(claim, {OPERATIONS_RUN: text}, ONCE, "record the operations that have run")
 
 
 def delete_finished(cluster: Cluster) -> Iterator[Delete]:

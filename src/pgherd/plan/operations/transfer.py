@@ -25,11 +25,12 @@ from pgherd.api.operation import Phase
 from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.facts.observed import Observed
 from pgherd.facts.reports.jobs import job_report
+from pgherd.plan.annotate import annotate_cluster
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.pod_job import is_silent, step_in
 from pgherd.plan.operations.progress import Progress, failed, pending, succeeded
 from pgherd.plan.operations.steps import AbandonTransfer, CreateOperation, RedirectSecrets, RunTransfer
-from pgherd.plan.operations.version import annotate, no_operations, operation_manifest
+from pgherd.plan.operations.version import no_operations, operation_manifest
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step
 from pgjobs import TRANSFER, Report
@@ -154,7 +155,7 @@ def _after_completion(cluster: Cluster, action: str, section: Transfer | None) -
         notes: dict[str, str | None] = dict.fromkeys(
             name.format(direction) for name in (TRANSFER_COMPLETED, TRANSFER_MOVED)
         )
-        yield annotate(cluster, notes, f"{field} was removed")
+        yield annotate_cluster(cluster.observed, notes, f"{field} was removed")
     elif _annotations(cluster).get(TRANSFER_MOVED.format(direction)) not in (None, _subject(section)):
         fix = "remove the section, then add it again"
         yield Blocked(
@@ -180,7 +181,7 @@ def transfer(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if identifier.startswith(transfer_id(resource.metadata.uid, action)) and (
         resource.metadata.annotations.get(name) != identifier
     ):
-        note = annotate(cluster, {name: identifier}, f"the {action.lower()} has begun")
+        note = annotate_cluster(cluster.observed, {name: identifier}, f"the {action.lower()} has begun")
         progress = replace(progress, act=(*progress.act, note) if progress.harmless else (note, *progress.act))
     return progress
 
@@ -327,7 +328,7 @@ def _ended(cluster: Cluster, operation: PostgresOperation, report: Report) -> Pr
         progress = replace(progress, message=f"{TOO_LATE}: {progress.message}")
     obsolete = (name.format(direction) for name in (TRANSFER_ID, TRANSFER_ABANDONED))
     notes |= {name: None for name in obsolete if name in _annotations(cluster)}
-    return replace(progress, act=(annotate(cluster, notes, report.message),) if notes else ())
+    return replace(progress, act=(annotate_cluster(cluster.observed, notes, report.message),) if notes else ())
 
 
 def _has_done_nothing(operation: PostgresOperation) -> bool:

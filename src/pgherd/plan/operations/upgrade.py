@@ -24,6 +24,7 @@ from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.facts.records.template_check import Outcome
 from pgherd.facts.reports.jobs import runs_script
 from pgherd.fields.operation_stages import StageName
+from pgherd.plan.annotate import annotate_cluster
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members
 from pgherd.plan.explain.upkeep import UPDATE
@@ -43,7 +44,6 @@ from pgherd.plan.operations.switch import (
     is_replaced,
     origin,
 )
-from pgherd.plan.operations.version import annotate
 from pgherd.plan.windows import held_until_window
 from pgjobs import Goal, Request
 from pgjobs import Phase as JobPhase
@@ -89,7 +89,7 @@ def prevent_retry(cluster: Cluster, operation: PostgresOperation, progress: Prog
         return progress
     if not (is_logical(operation) or operation.metadata.deleting) and _may_repeat(cluster, operation):
         return progress
-    mark = annotate(cluster, {UPGRADE_FAILED_AT: format_time(cluster.now)}, progress.message)
+    mark = annotate_cluster(cluster.observed, {UPGRADE_FAILED_AT: format_time(cluster.now)}, progress.message)
     return replace(progress, act=(*progress.act, mark), harmless=True)
 
 
@@ -240,7 +240,7 @@ def _conclude(switch: Switch, missing: str) -> Progress:
         # Only that member runs the last step, and only while it leads. Each promotion collects statistics.
         message += f"; {switch.name} lost the lead before it had finished, so run {UPDATE} in {primary.name}"
     now = format_time(cluster.now)
-    mark = annotate(cluster, {UPGRADE_SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
+    mark = annotate_cluster(cluster.observed, {UPGRADE_SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
     return succeeded("; ".join(filter(None, (message, missing, rollback_hint(cluster)))), mark)
 
 
@@ -253,5 +253,5 @@ def _doubt_rows(switch: Switch, state: str) -> Progress | None:
     event = f"{state}, but {switch.name} lost the lead"
     risk = "the commits of the seconds before the switch may be missing"
     advice = f"Compare the data before you run pgherd upgrade {cluster.observed.key.name} --confirm"
-    mark = annotate(cluster, {UPGRADE_SUCCEEDED_AT: None}, risk)
+    mark = annotate_cluster(cluster.observed, {UPGRADE_SUCCEEDED_AT: None}, risk)
     return Progress(Phase.FAILED, f"{event}, so {risk}. {advice}", act=(mark,), harmless=True)

@@ -8,6 +8,7 @@ from pgherd.api.operation import GROUP, KIND, VERSION, Phase
 from pgherd.desired.version import may_upgrade, raised_version
 from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.fields.operation_kinds import KINDS
+from pgherd.plan.annotate import annotate_cluster
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.confirm import EXPIRED, due_confirmations
 from pgherd.plan.operations.pod_job import is_logical, only_checks
@@ -34,7 +35,7 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
             one.spec.action == "Revert" and not one.is_finished for one in cluster.observed.operations or ()
         )
         if UPGRADE_FAILED_AT in annotations and cluster.context.server_version and not rolls_back:
-            yield annotate(cluster, {UPGRADE_FAILED_AT: None}, "no upgrade is pending")
+            yield annotate_cluster(cluster.observed, {UPGRADE_FAILED_AT: None}, "no upgrade is pending")
         return
     present, target = version
     subject = f"PostgreSQL {present} → {target}"
@@ -59,7 +60,7 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
     yield CreateOperation(reason=f"spec.postgresql.version is {target}, and {present} runs", manifest=manifest)
 
 
-def _strategy_record(cluster: Cluster, target: str | None) -> Iterator[RecordStrategy]:
+def _strategy_record(cluster: Cluster, target: str | None) -> Iterator[PatchObject]:
     """Record a logical upgrade until it has a result, because its operation can be removed without one."""
     observed = cluster.observed
     annotations = observed.resource.metadata.annotations if observed.resource is not None else {}
@@ -69,7 +70,8 @@ def _strategy_record(cluster: Cluster, target: str | None) -> Iterator[RecordStr
     elif UPGRADE_FAILED_AT in annotations or (cluster.context.server_version and recorded != target):
         wanted = None
     if wanted != recorded:
-        yield RecordStrategy(**vars(annotate(cluster, {LOGICAL_UPGRADE: wanted}, "it follows the upgrade's operation")))
+        reason = "it follows the upgrade's operation"
+        yield annotate_cluster(cluster.observed, {LOGICAL_UPGRADE: wanted}, reason, RecordStrategy)
 
 
 def upgrade_name(cluster: str, target: str, operations: Iterable[PostgresOperation]) -> str:
@@ -134,18 +136,6 @@ def _last_message(cluster: Cluster, failed_at: str) -> str:
     if (last := max(messages, default="")) and last >= failed_at:
         return f": {messages[last]}"
     return f", see pgherd history {cluster.observed.key.name}"
-
-
-def annotate(cluster: Cluster, annotations: dict[str, str | None], reason: str) -> PatchObject:
-    key, (name, value) = cluster.observed.key, next(iter(annotations.items()))
-    return PatchObject(
-        reason=reason,
-        kind="postgresql",
-        namespace=key.namespace,
-        name=key.name,
-        patch={"metadata": {"annotations": annotations}},
-        what=f"{'clear' if value is None else 'note'} {name}",
-    )
 
 
 def _is_for(operation: PostgresOperation, version: str) -> bool:

@@ -19,6 +19,7 @@ from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.patroni_state import StateKey
 from pgherd.facts.source import SourceServer
 from pgherd.facts.unknown import Unknown
+from pgherd.plan.annotate import Target, annotate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.pair.cures import cannot_follow, why_replaced, why_still_primary, why_still_standby, why_stopped
@@ -37,7 +38,7 @@ from pgherd.plan.pair.promised_data import lacks_promised_data
 from pgherd.plan.pair.replay_stop import passes_stop, requested_stop, stop_refusal
 from pgherd.plan.pair.right_to_write import Action, Decision, Hold, decide, may_start
 from pgherd.plan.plan import START, Blocked
-from pgherd.plan.steps import ChangeClusterRole, PatchObject, Step, StopWrites, StoreWriterRecord, Switchover, Wait
+from pgherd.plan.steps import ChangeClusterRole, Step, StopWrites, StoreWriterRecord, Switchover, Wait
 from pgjobs import writer
 from pgjobs.older_servers import promotion_refusal
 from pgjobs.writer import Record
@@ -95,16 +96,9 @@ def _stop_writes(cluster: Cluster, record: Record) -> Iterator[Step]:
         yield StopWrites(reason=reason, cluster=observed.key.name, patch=patch, expects=expects, addresses=addresses)
         yield Wait(reason="the role of the cluster changes", seconds=DURING_PAUSE)
     elif stored is not None and not stored.is_copy and not isinstance(state.configuration, Unknown):
-        yield PatchObject(
-            reason=reason,
-            kind=stored.kind,
-            namespace=observed.key.namespace,
-            name=stored.name,
-            patch={"metadata": {"annotations": {"config": json.dumps(merged(state.configuration, patch))}}},
-            what="let the members return read-only",
-            uid=stored.uid,
-            resource_version=stored.resource_version,
-        )
+        target = Target(stored.kind, observed.key.namespace, stored.name, stored.uid, stored.resource_version)
+        changes = {"config": json.dumps(merged(state.configuration, patch))}
+        yield annotate(target, changes, reason, "let the members return read-only", if_unchanged=True)
 
 
 def start_hold(cluster: Cluster) -> Blocked | None:

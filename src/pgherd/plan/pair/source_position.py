@@ -8,21 +8,17 @@ Invariant: the note lasts until the source shows that it runs again, or this clu
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from pgherd.facts.members import MemberRole
 from pgherd.facts.observed import Observed
+from pgherd.plan.annotate import annotate_cluster
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject, Step
 from pgjobs.keys import SOURCE_HIBERNATED_AT, UNKNOWN_WAL_END
 
 
-@dataclass(frozen=True, kw_only=True)
 class StoreSourcePosition(PatchObject):
     """Write or clear the annotation with the position of the stopped source."""
-
-    kind: str = "postgresql"
-    what: str = f"note {SOURCE_HIBERNATED_AT}"
 
     @property
     def is_routine(self) -> bool:
@@ -34,12 +30,8 @@ def plan_source_position(cluster: Cluster) -> Iterator[Step]:
     observed = cluster.observed
     stored = observed.resource.metadata.annotations.get(SOURCE_HIBERNATED_AT, "") if observed.resource else ""
     if (text := _to_store(observed, stored)) != stored:
-        yield StoreSourcePosition(
-            reason="the source's position must outlive the source" if text else "the source's position is outdated",
-            namespace=observed.key.namespace,
-            name=observed.key.name,
-            patch={"metadata": {"annotations": {SOURCE_HIBERNATED_AT: text or None}}},
-        )
+        reason = "the source's position must outlive the source" if text else "the source's position is outdated"
+        yield annotate_cluster(observed, {SOURCE_HIBERNATED_AT: text or None}, reason, StoreSourcePosition)
 
 
 def _to_store(observed: Observed, stored: str) -> str:

@@ -18,9 +18,10 @@ from pgherd.facts.objects.pods import Pod
 from pgherd.facts.objects.view import fields
 from pgherd.facts.objects.workloads import Deployment
 from pgherd.facts.poolers import LABEL
+from pgherd.plan.annotate import annotate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.poolers.pods import changes_template
-from pgherd.plan.steps import Manifest, PatchObject, Step
+from pgherd.plan.steps import Manifest, Step
 from pgjobs.keys import POOLER_POD_ANNOTATIONS
 
 
@@ -40,15 +41,8 @@ def plan_pooler_annotations(cluster: Cluster) -> Iterator[Step]:
             changes: dict[str, str | None] = {key: text for key, text in desired.items() if present.get(key) != text}
             changes |= dict.fromkeys(sorted(previous & present.keys()))
             if changes:
-                yield PatchObject(
-                    reason="the annotations of pods changed",
-                    kind="Pod",
-                    namespace=pod.metadata.namespace,
-                    name=pod.metadata.name,
-                    uid=pod.metadata.uid,
-                    patch={"metadata": {"annotations": changes}},
-                    what=f"set annotations {', '.join(sorted(changes))}",
-                )
+                what = f"set annotations {', '.join(sorted(changes))}"
+                yield annotate(pod, changes, "the annotations of pods changed", what)
 
 
 def with_present_annotations(cluster: Cluster, manifest: Manifest) -> Manifest:

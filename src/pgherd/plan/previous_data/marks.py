@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.observed import Observed
 from pgherd.facts.records.previous_copies import CopyRecord, Rows, annotation_of, stored_copies
+from pgherd.plan.annotate import annotate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.previous_data.records import (
     current_identifier,
@@ -79,15 +80,9 @@ def _write(cluster: Cluster, member: str, records: Sequence[CopyRecord]) -> Iter
     dated = [one if one.since or is_planned(observed, one) else replace(one, since=now) for one in records]
     claim, text = observed.claim_used_by(member), annotation_of(sorted(dated, key=lambda one: one.identifier))
     if claim is not None and claim.metadata.annotations.get(KEPT_COPIES) != text:
-        yield RecordCopies(
-            reason="; ".join(_describe(observed, one) for one in dated) or f"{member} keeps none",
-            kind="PersistentVolumeClaim",
-            namespace=observed.key.namespace,
-            name=claim.metadata.name,
-            patch={"metadata": {"annotations": {KEPT_COPIES: text}}},
-            what="record the previous data",
-            resource_version=claim.metadata.resource_version,
-        )
+        reason = "; ".join(_describe(observed, one) for one in dated) or f"{member} keeps none"
+        what = "record the previous data"
+        yield annotate(claim, {KEPT_COPIES: text}, reason, what, step=RecordCopies, if_unchanged=True)
 
 
 def _describe(observed: Observed, copy: CopyRecord) -> str:

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from pgherd.facts.consumers import Consumers, connected_consumers, recorded_consumers
 from pgherd.facts.observed import Observed
+from pgherd.plan.annotate import annotate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject, Step, Wait
 from pgjobs.keys import WAL_CONSUMERS
@@ -70,12 +71,5 @@ def _write(observed: Observed, record: Consumers, reason: str) -> Iterator[Patch
     if claim is None or record == recorded_consumers(observed):
         return
     text = msgspec.json.encode(record, order="deterministic").decode() if record.names else None
-    yield PatchObject(
-        reason=reason,
-        kind="PersistentVolumeClaim",
-        namespace=claim.metadata.namespace,
-        name=claim.metadata.name,
-        patch={"metadata": {"annotations": {WAL_CONSUMERS: text}}},
-        what=f"{'record' if text else 'remove the record of'} standby clusters and subscribers",
-        uid=claim.metadata.uid,
-    )
+    what = f"{'record' if text else 'remove the record of'} standby clusters and subscribers"
+    yield annotate(claim, {WAL_CONSUMERS: text}, reason, what)

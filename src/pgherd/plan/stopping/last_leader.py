@@ -25,6 +25,7 @@ from pgherd.facts.members import MemberRole, PatroniCluster
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.volumes.member_volumes import Mark, MemberVolumes, mark_changes
+from pgherd.plan.annotate import annotate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.leadership.candidates import obstacle_to_lead
 from pgherd.plan.leadership.handover import hand_over, unfit
@@ -172,12 +173,4 @@ def _mark_newest(volumes: MemberVolumes, ordinal: int, mark: Mark, reason: str) 
 def _write(volumes: MemberVolumes, ordinal: int, mark: Mark | None, reason: str, what: str) -> Iterator[PatchObject]:
     claim = volumes.retained.get(ordinal)
     if claim is not None and volumes.marks.get(ordinal) != mark:
-        yield PatchObject(
-            reason=reason,
-            kind="PersistentVolumeClaim",
-            namespace=claim.metadata.namespace,
-            name=claim.metadata.name,
-            patch={"metadata": {"annotations": mark_changes(claim, mark)}},
-            what=what,
-            uid=claim.metadata.uid,
-        )
+        yield annotate(claim, mark_changes(claim, mark), reason, what)

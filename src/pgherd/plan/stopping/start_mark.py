@@ -8,37 +8,29 @@ Invariant: the mark is written before the StatefulSet rises from zero.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from pgherd.facts.run_state import needs_start
+from pgherd.plan.annotate import annotate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.keys import STARTING
 
 
-@dataclass(frozen=True, kw_only=True)
 class MarkStart(PatchObject):
     """Write or remove the mark on one claim."""
-
-    kind: str = "PersistentVolumeClaim"
 
     @property
     def is_routine(self) -> bool:
         return True
 
 
-def plan_start_mark(cluster: Cluster, replicas: int) -> Iterator[MarkStart]:
+def plan_start_mark(cluster: Cluster, replicas: int) -> Iterator[PatchObject]:
     """``replicas`` is what the StatefulSet is about to have."""
     observed, leader = cluster.observed, cluster.observed.leader
     starts = replicas > 0 and needs_start(observed.statefulset, observed.pods)
     leads = not starts and leader is not None and leader.is_healthy
     for claim in observed.volumes.retained.values():
         if (starts and not observed.volumes.await_leader) or (leads and STARTING in claim.metadata.annotations):
-            yield MarkStart(
-                reason="standby clusters must wait for the start" if starts else "the cluster has a leader",
-                namespace=claim.metadata.namespace,
-                name=claim.metadata.name,
-                patch={"metadata": {"annotations": {STARTING: "true" if starts else None}}},
-                what="mark the start" if starts else "remove the mark of the start",
-                uid=claim.metadata.uid,
-            )
+            reason = "standby clusters must wait for the start" if starts else "the cluster has a leader"
+            what = "mark the start" if starts else "remove the mark of the start"
+            yield annotate(claim, {STARTING: "true" if starts else None}, reason, what, step=MarkStart)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.facts.records.inheritance import Inheritance
+from pgherd.plan.annotate import annotate
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.keys import INHERITANCE
@@ -15,12 +16,5 @@ def plan_claim_records(cluster: Cluster) -> Iterator[PatchObject]:
     record = Inheritance(defaults=defaults).record if defaults else None
     for claim in cluster.observed.volumes.claims.values():
         if claim.metadata.annotations.get(INHERITANCE) != record and not claim.metadata.deleting:
-            yield PatchObject(
-                reason="a cluster that is created again on this volume keeps them",
-                kind="PersistentVolumeClaim",
-                namespace=claim.metadata.namespace,
-                name=claim.metadata.name,
-                uid=claim.metadata.uid,
-                patch={"metadata": {"annotations": {INHERITANCE: record}}},
-                what="record the cluster's defaults",
-            )
+            reason = "a cluster that is created again on this volume keeps them"
+            yield annotate(claim, {INHERITANCE: record}, reason, "record the cluster's defaults")

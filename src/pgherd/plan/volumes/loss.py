@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pgherd.api.conditions import ConditionType, Reason
+from pgherd.plan.annotate import annotate_member
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.steps import PatchObject
 from pgjobs.keys import DATA_GONE
@@ -19,12 +20,6 @@ def plan_loss_marks(cluster: Cluster) -> Iterator[PatchObject]:
     is_gone = degraded is not None and degraded.get("reason") == Reason.DATA_LOST
     for instance in observed.instances:
         if (DATA_GONE in instance.annotations) != is_gone and not instance.terminating:
-            yield PatchObject(
-                reason=GONE if is_gone else "the cluster has data again",
-                kind="Pod",
-                namespace=observed.key.namespace,
-                name=instance.name,
-                uid=instance.uid,
-                patch={"metadata": {"annotations": {DATA_GONE: "true" if is_gone else None}}},
-                what="allow a recovery from the archive" if is_gone else f"remove annotation {DATA_GONE}",
-            )
+            reason = GONE if is_gone else "the cluster has data again"
+            what = "allow a recovery from the archive" if is_gone else f"remove annotation {DATA_GONE}"
+            yield annotate_member(observed, instance, {DATA_GONE: "true" if is_gone else None}, reason, what)

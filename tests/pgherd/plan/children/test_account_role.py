@@ -11,7 +11,7 @@ from pgherd.plan.children.service_account import account_role_warnings
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.worlds import LEADER, REPLICA, make_cluster, pod
 
-OLD = AccountRole("old", is_managed=True, resource_version="1")
+OLD = AccountRole("old", is_managed=True, uid="account", resource_version="1")
 
 
 def test_a_new_role_restarts_nothing() -> None:
