@@ -10,20 +10,30 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from threading import Lock, get_ident
 
+ASIDE = "pgsql_tmp."
+"""Prefix of an unfinished file. Base backups and pg_rewind skip such names."""
 REPORTS_ERRORS_SINCE = (5, 8)
 """The first version of Linux whose ``syncfs`` fails if a write has failed."""
 
 
-def write_whole(file: Path, text: str, *, synced: bool = False) -> None:
-    """Replace a file, even while others do. If ``synced``, a crash leaves its old or its new text. Raises OSError."""
-    unfinished = file.with_name(f"{file.name}.{os.getpid()}.{get_ident()}")
+def write_whole(file: Path, content: str | bytes, mode: int | None = None, *, synced: bool = False) -> None:
+    """Replace a file, even while others do. If ``synced``, a crash leaves its old or its new content. Raises OSError.
+
+    The new file is private until it has its ``mode``. Without one, the umask applies.
+    """
+    aside = file.with_name(f"{ASIDE}{file.name}.{os.getpid()}.{get_ident()}.new")
     try:
-        unfinished.write_text(text)
-        if synced:
-            sync(unfinished)
-        unfinished.rename(file)
+        aside.unlink(missing_ok=True)
+        with open(os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600 if mode else 0o666), "wb") as stream:
+            stream.write(os.fsencode(content))
+            stream.flush()
+            if mode:
+                aside.chmod(mode)
+            if synced:
+                os.fsync(stream.fileno())
+        aside.replace(file)
     finally:
-        unfinished.unlink(missing_ok=True)
+        aside.unlink(missing_ok=True)
 
 
 def sync(path: str | Path) -> None:

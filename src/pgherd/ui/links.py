@@ -12,6 +12,8 @@ from collections.abc import Callable
 from hmac import compare_digest
 from pathlib import Path
 
+from pgarchive.system.durability import write_whole
+
 ENTER = "/enter"
 LENGTH = 32
 """Random bytes in a session secret."""
@@ -38,7 +40,7 @@ class Links:
 
 def write_link(file: Path, link: str) -> None:
     """Write the link to a private file, with the PID of the process that it is valid for."""
-    _write(file, json.dumps({"pid": os.getpid(), "link": link}))
+    write_whole(file, json.dumps({"pid": os.getpid(), "link": link}), 0o600)
 
 
 def lasting_session(file: Path) -> str:
@@ -49,14 +51,5 @@ def lasting_session(file: Path) -> str:
         session = ""
     if len(session) < LENGTH:
         session = secrets.token_urlsafe(LENGTH)
-        _write(file, session)
+        write_whole(file, session, 0o600)
     return session
-
-
-def _write(file: Path, text: str) -> None:
-    """Write a file atomically, readable only by its owner."""
-    draft = file.with_suffix(f"{file.suffix}.new")
-    draft.unlink(missing_ok=True)
-    with os.fdopen(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as writing:
-        writing.write(text)
-    draft.replace(file)

@@ -16,14 +16,13 @@ import os
 import shutil
 from pathlib import Path
 
-from pgarchive.system.durability import sync
+from pgarchive.system.durability import ASIDE, sync
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.system import disk_space
 from pgherd_instance.system.errors import InstanceError
 from pgherd_instance.system.volume import VolumeLayout
 from pgherd_instance.system.wal_volume import NEXT, OLD, WAL, WalVolume, is_lost, target_of
-from pgherd_instance.system.whole_files import ASIDE
 from pgjobs.wal_volume import Stage
 
 logger = logging.getLogger(__name__)

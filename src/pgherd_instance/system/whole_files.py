@@ -7,30 +7,15 @@ import os
 import threading
 from pathlib import Path
 
-from pgarchive.system.durability import sync
+from pgarchive.system.durability import sync, write_whole
 
-ASIDE = "pgsql_tmp."
-"""Prefix of an unfinished file. Base backups and pg_rewind skip such names."""
 _WRITING = threading.Lock()
 
 
 def write(file: Path, content: str | bytes, mode: int | None = None, *, durably: bool = False) -> None:
     """Replace a file, and create a missing directory as a private one. Without ``mode``, the umask applies."""
     file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-    aside = file.with_name(f"{ASIDE}{file.name}.new")
-    try:
-        aside.unlink(missing_ok=True)
-        with open(os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600 if mode else 0o666), "wb") as stream:
-            stream.write(os.fsencode(content))
-            stream.flush()
-            if mode:
-                os.fchmod(stream.fileno(), mode)
-            if durably:
-                os.fsync(stream.fileno())
-        aside.replace(file)
-    except BaseException:
-        aside.unlink(missing_ok=True)
-        raise
+    write_whole(file, content, mode, synced=durably)
     if durably:
         sync(file.parent)
 

@@ -15,6 +15,7 @@ import shlex
 from collections.abc import AsyncIterator, Iterator, Sequence
 from pathlib import Path
 
+from pgarchive.system.durability import write_whole
 from pgherd.cli.migration.commits.targets import tool_name
 from pgherd.cli.migration.retries import Aftermath
 from pgherd.cli.migration.tunnel import WITHHELD, Tunnel
@@ -122,9 +123,7 @@ def offered(folder: Path) -> Iterator[Neighbours]:
                 _create_pipe(folder / "run.turns")
             turns = os.open(folder / "run.turns", os.O_RDWR)
             stack.callback(os.close, turns)
-            (folder / "run.new").write_text(SCRIPT)
-            (folder / "run.new").chmod(0o755)
-            (folder / "run.new").replace(folder / "run")
+            write_whole(folder / "run", SCRIPT, 0o755)
         stack.callback((folder / "run").unlink, missing_ok=True)
         yield Neighbours(folder, turns)
 
