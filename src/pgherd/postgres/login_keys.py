@@ -15,10 +15,10 @@ import time
 from functools import partial
 from typing import NamedTuple, TypeVar
 
-from pgherd.facts.databases.verifiers import login_keys
 from pgherd.facts.secret import Secret
 from pgherd.postgres.challenge import NO_SCRAM, Challenge
 from pgherd.postgres.passwords import hashed
+from pgjobs.scram import login_keys
 
 K = TypeVar("K")
 V = TypeVar("V")

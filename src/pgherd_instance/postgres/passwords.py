@@ -10,9 +10,6 @@ A matching password is left alone, so a normal promotion writes nothing.
 
 from __future__ import annotations
 
-import base64
-import hashlib
-import hmac
 import logging
 from collections.abc import Iterable
 
@@ -20,6 +17,7 @@ from psycopg import sql
 
 from pgherd_instance.config.environment import Role
 from pgherd_instance.postgres import sessions
+from pgjobs import scram
 
 logger = logging.getLogger(__name__)
 
@@ -38,26 +36,10 @@ def keep(conninfo: str, roles: Iterable[Role]) -> None:
             found = row.fetchone()
             if found is None:
                 server.execute(sql.SQL("CREATE ROLE {} LOGIN REPLICATION").format(sql.Identifier(role.name)))
-            elif fits(str(found[0] or ""), role):
+            elif scram.matches(str(found[0] or ""), role.name, role.password):
                 continue
             verifier = server.pgconn.encrypt_password(role.password.encode(), role.name.encode()).decode()
             server.execute(
                 sql.SQL("ALTER ROLE {} PASSWORD {}").format(sql.Identifier(role.name), sql.Literal(verifier))
             )
             logger.warning("reset the password of role %s to the one in this pod's environment", role.name)
-
-
-def fits(stored: str, role: Role) -> bool:
-    """Return True if a stored SCRAM (RFC 5803) or md5 verifier matches the password. If in doubt, return False."""
-    if stored.startswith("md5"):
-        text = (role.password + role.name).encode()
-        return hmac.compare_digest(stored, f"md5{hashlib.md5(text, usedforsecurity=False).hexdigest()}")
-    try:
-        method, seed, keys = stored.split("$")
-        iterations, salt = seed.split(":")
-        stored_key = base64.b64decode(keys.split(":")[0])
-        salted = hashlib.pbkdf2_hmac("sha256", role.password.encode(), base64.b64decode(salt), int(iterations))
-    except ValueError:
-        return False
-    client_key = hmac.digest(salted, b"Client Key", "sha256")
-    return method == "SCRAM-SHA-256" and hmac.compare_digest(hashlib.sha256(client_key).digest(), stored_key)

@@ -10,6 +10,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.config.environment import Role
 from pgherd_instance.postgres import passwords
+from pgjobs import scram
 from tests.support.servers.postgresql_server import Server, running_server
 
 pytestmark = pytest.mark.xdist_group("instance-passwords")
@@ -56,6 +57,19 @@ def test_passwords_are_kept(server: Server, method: str) -> None:
 
 
 @pytest.mark.system
+@pytest.mark.parametrize("password", ["cafe\u0301", "no\u00a0break"])
+def test_a_password_that_postgresql_normalizes_is_not_set_again(server: Server, password: str) -> None:
+    admin = conninfo(server, "postgres", server.address().password.reveal())
+    query = "SELECT rolpassword FROM pg_authid WHERE rolname = 'normalized'"
+    with psycopg.connect(admin, autocommit=True) as session:
+        passwords.keep(admin, [Role("normalized", password)])
+        first = session.execute(query).fetchall()
+        passwords.keep(admin, [Role("normalized", password)])
+        assert first[0][0].startswith("SCRAM-SHA-256$")
+        assert session.execute(query).fetchall() == first
+
+
+@pytest.mark.system
 @pytest.mark.parametrize("method", ["scram-sha-256", "md5"])
 def test_verifiers_from_the_server_match(server: Server, method: str) -> None:
     admin = conninfo(server, "postgres", server.address().password.reveal())
@@ -64,12 +78,12 @@ def test_verifiers_from_the_server_match(server: Server, method: str) -> None:
         session.execute("DROP ROLE IF EXISTS made; CREATE ROLE made PASSWORD 'word'")
         row = session.execute("SELECT rolpassword FROM pg_authid WHERE rolname = 'made'").fetchone()
     assert row
-    assert passwords.fits(row[0], Role("made", "word"))
-    assert not passwords.fits(row[0], Role("made", "other"))
+    assert scram.matches(row[0], "made", "word")
+    assert not scram.matches(row[0], "made", "other")
 
 
 @pytest.mark.parametrize(
     "stored", ["", "plain", "SCRAM-SHA-256$x:y$z:w", "SCRAM-SHA-256$4096:c2FsdA==$AA==:AA==", "md5"]
 )
 def test_an_unreadable_verifier_does_not_match(stored: str) -> None:
-    assert not passwords.fits(stored, Role("a", "b"))
+    assert not scram.matches(stored, "a", "b")
