@@ -14,6 +14,8 @@ import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+import psutil
+
 from pgarchive.system.stall import StallLimit
 from pgherd_instance.system import processes
 
@@ -58,10 +60,10 @@ def checkpoint_progress(data: Path) -> list[str] | None:
     for pid in processes.children(server) if server else ():
         process = Path(f"/proc/{pid}")
         with contextlib.suppress(OSError):
-            if re.search(rb": checkpointer\b", (process / "cmdline").read_bytes()):
+            if re.search(r": checkpointer\b", processes.title(pid)):
                 # A flush shows only as another wait for the disk.
                 text = (process / "io").read_text()
-                if processes.state(pid) == "D":
+                if processes.state(pid) == psutil.STATUS_DISK_SLEEP:
                     text += (process / "status").read_text()
                 return re.findall(r"^(?:wchar|voluntary_ctxt_switches):.*", text, re.MULTILINE)
     return None
@@ -120,7 +122,7 @@ def _send(number: int, pids: Iterable[int]) -> None:
 
 def _has_ended(pid: int, data: Path, seconds: float, progress: Callable[[], object] = lambda: None) -> bool:
     limit = StallLimit(seconds, progress)
-    while find(data) == pid and processes.state(pid) not in ("", "Z"):
+    while find(data) == pid and processes.state(pid) not in ("", psutil.STATUS_ZOMBIE):
         if limit.is_reached():
             return False
         time.sleep(0.02)

@@ -35,7 +35,7 @@ logger = logging.getLogger(__name__)
 PAUSE = 0.05
 DRAIN_TIMEOUT = 10.0
 STANDARD_ERROR = 2
-RECOVERING = re.compile(rb"startup +(?:recovering|waiting for) ([0-9A-F]{24})")
+RECOVERING = re.compile(r"startup +(?:recovering|waiting for) ([0-9A-F]{24})")
 """Title of the startup process. It is the only source of the position while the server accepts no connections."""
 _UNKNOWN_RECORD = re.compile(r"FATAL: .*resource manager with ID (\d+) not registered")
 
@@ -305,7 +305,6 @@ def current_segment(data: Path) -> str | None:
     """Return the name of the WAL file that the server on ``data`` replays or waits for."""
     server = postmaster.find(data)
     for pid in processes.children(server) if server else ():
-        with contextlib.suppress(OSError):
-            if title := RECOVERING.search(Path(f"/proc/{pid}/cmdline").read_bytes()):
-                return title[1].decode()
+        if title := RECOVERING.search(processes.title(pid)):
+            return title[1]
     return None

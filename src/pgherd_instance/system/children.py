@@ -26,8 +26,8 @@ from typing import NoReturn
 from pgarchive.system import allocator
 
 SHARED = (
-    "argparse", "concurrent.futures.thread", "dataclasses", "gzip", "http.server", "lzma", "msgspec", "psycopg",
-    "shlex", "tempfile", "urllib.request", "urllib3", "yaml",
+    "argparse", "concurrent.futures.thread", "dataclasses", "gzip", "http.server", "lzma", "msgspec", "psutil",
+    "psycopg", "shlex", "tempfile", "urllib.request", "urllib3", "yaml",
 )  # fmt: skip
 """Libraries of the programs. Some have one user only, but importing them here saves 5 MiB in the other children too.
 

@@ -1,4 +1,4 @@
-"""The processes of this container, as ``/proc`` shows them."""
+"""The processes of this container. A process can end at any time, which is no error for a reader."""
 
 from __future__ import annotations
 
@@ -6,41 +6,29 @@ import contextlib
 import os
 import signal
 import time
-from collections.abc import Iterator
-from pathlib import Path
-from typing import NamedTuple
+from collections.abc import Callable
+from typing import TypeVar
 
+import psutil
+
+T = TypeVar("T")
 ENDS_WITHIN = 30.0
 """Seconds that a killed process may wait for the disk."""
 
 
-class Process(NamedTuple):
-    pid: int
-    state: str
-    parent: int
-    group: int
-
-
-def read(pid: int) -> Process:
-    """Parse proc_pid_stat(5). Raises OSError if the process is gone."""
-    # The fields follow the program's name, which can hold any bytes.
-    fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
-    if not fields:
-        raise ProcessLookupError(pid)
-    return Process(pid, fields[0].decode(), int(fields[1]), int(fields[2]))
-
-
 def state(pid: int) -> str:
-    """Return the letter of the state, such as ``T`` for stopped or ``Z`` for a zombie; empty if the process is gone."""
-    try:
-        return read(pid).state
-    except OSError:
-        return ""
+    """Return psutil's name of the state, such as ``psutil.STATUS_STOPPED``; empty if the process is gone."""
+    return _read(pid, psutil.Process.status) or ""
+
+
+def title(pid: int) -> str:
+    """Return the command line, in which PostgreSQL shows what a process does; empty if the process is gone."""
+    return " ".join(_read(pid, psutil.Process.cmdline) or ())
 
 
 def children(parent: int) -> list[int]:
-    """Return the PIDs of a process's children."""
-    return [process.pid for process in _all() if process.parent == parent]
+    """Return the PIDs of a process's children. psutil's own method misses some while the clock is set."""
+    return [pid for pid in psutil.pids() if _read(pid, psutil.Process.ppid) == parent]
 
 
 def kill_rest_of_group() -> None:
@@ -59,11 +47,12 @@ def kill_rest_of_group() -> None:
 
 
 def _rest_of_group() -> list[int]:
-    members = (process for process in _all() if process.group == os.getpgrp())
-    return [process.pid for process in members if process.state != "Z" and process.pid != os.getpid()]
+    members = (pid for pid in psutil.pids() if _read(pid, lambda one: os.getpgid(one.pid)) == os.getpgrp())
+    return [pid for pid in members if pid != os.getpid() and state(pid) not in ("", psutil.STATUS_ZOMBIE)]
 
 
-def _all() -> Iterator[Process]:
-    for name in filter(str.isdecimal, os.listdir("/proc")):
-        with contextlib.suppress(OSError):
-            yield read(int(name))
+def _read(pid: int, fact: Callable[[psutil.Process], T]) -> T | None:
+    try:
+        return fact(psutil.Process(pid))
+    except (psutil.Error, OSError):
+        return None

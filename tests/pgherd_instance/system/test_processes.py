@@ -36,5 +36,5 @@ def test_the_name_of_a_program_may_hold_any_bytes(tmp_path):
     program.symlink_to(shutil.which("cat"))
     with subprocess.Popen(["cat"], executable=program, stdin=subprocess.PIPE) as child:
         assert child.pid in processes.children(os.getpid())
-        assert processes.state(child.pid) in ("R", "S", "D")
-    assert processes.state(child.pid) == ""
+        assert processes.state(child.pid) in ("running", "sleeping", "disk-sleep")
+    assert processes.state(child.pid) == processes.title(child.pid) == ""

@@ -11,6 +11,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Protocol
 
+import psutil
+
 import pgjobs
 from pgarchive.system.waiting import within
 from pgherd_instance.dcs.client import Dcs
@@ -22,7 +24,7 @@ from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import postmaster, sessions
 from pgherd_instance.postgres.data_directory import identifier
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.system import processes, threads
+from pgherd_instance.system import threads
 from pgjobs import Goal
 
 PAUSED_WITHIN = 60.0
@@ -121,4 +123,4 @@ def _wait_until_all_paused(dcs: Dcs) -> None:
 def _main_program(layout: InstanceLayout) -> int:
     """Return the supervisor's PID. It is the postmaster's parent, because it adopts Patroni's orphans."""
     postmaster = int((layout.data / "postmaster.pid").read_text().split("\n", 1)[0])
-    return processes.read(postmaster).parent
+    return int(psutil.Process(postmaster).ppid())

@@ -25,6 +25,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import IO, Any
 
+import psutil
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
 from pgarchive.system.waiting import within
@@ -119,13 +120,13 @@ class Watcher:
                 self._end(pid, reason)
 
     def _why_it_hangs(self, pid: int) -> str:
-        is_stopped = processes.state(pid) == "T"
+        is_stopped = processes.state(pid) == psutil.STATUS_STOPPED
         self._suspicious = self._suspicious + 1 if is_stopped or self._disk.is_busy(self._data) else 0
         if self._suspicious < HANG:
             return ""
         if is_stopped:
             return "its postmaster is stopped"
-        is_waiting = any(processes.state(child) == "D" for child in processes.children(pid))
+        is_waiting = any(processes.state(child) == psutil.STATUS_DISK_SLEEP for child in processes.children(pid))
         return "its disk completes no write" if is_waiting else ""
 
     def _end(self, pid: int, reason: str) -> None:

@@ -100,5 +100,5 @@ def _lacks_standbys(ha: Any) -> bool:
 def _wake_recovery(parent: int) -> None:
     """Signal only the startup process. A reload of the whole server would be logged, and reach every session."""
     for child in processes.children(parent):
-        if b": startup" in Path(f"/proc/{child}/cmdline").read_bytes():
+        if ": startup" in processes.title(child):
             os.kill(child, signal.SIGHUP)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NoReturn
 
 import msgspec
+import psutil
 
 from pgarchive.names import is_segment
 from pgherd_instance.sampler import files
@@ -109,6 +110,6 @@ class Watch:
 def _suspended(reading: Reading) -> str:
     """Name the process of the replication that a signal or a debugger has stopped; empty if there is none."""
     for name, process in (("the startup process", reading.startup), ("the WAL receiver", reading.receiver)):
-        if process and processes.state(process.pid) in ("T", "t"):
+        if process and processes.state(process.pid) in (psutil.STATUS_STOPPED, psutil.STATUS_TRACING_STOP):
             return f"{name}, PID {process.pid}"
     return ""

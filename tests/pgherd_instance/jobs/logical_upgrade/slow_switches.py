@@ -19,7 +19,7 @@ def slow_checkpoint(pod: Pod) -> Iterator[None]:
     checkpointer = int(pod.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
     os.kill(checkpointer, signal.SIGSTOP)
     try:
-        wait("it has stopped", lambda: processes.state(checkpointer) == "T", pod)
+        wait("it has stopped", lambda: processes.state(checkpointer) == "stopped", pod)
         yield
     finally:
         os.kill(checkpointer, signal.SIGCONT)
