@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from localkube.node.packages import MAJORS
-from pgarchive.archiver.control_file import ControlFile
+from pgarchive.control_file import ControlFile
 from pgherd.api.types import PREVIEW_VERSIONS
 from tests.pgarchive.databases import source
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from pgarchive.archiver.control_file import ControlFile
 from pgarchive.archiver.wal_directory import WalDirectory
+from pgarchive.control_file import ControlFile
 from pgarchive.wal import open_archive
 from tests.pgarchive.databases import Database, place
 from tests.pgarchive.servers import MAJOR, Pod, initialise

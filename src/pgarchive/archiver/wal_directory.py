@@ -15,7 +15,7 @@ import shutil
 import time
 from pathlib import Path
 
-from pgarchive.archiver.control_file import ControlFile
+from pgarchive.control_file import ControlFile
 from pgarchive.names import Segment, Timeline, history_file, is_history, is_segment
 from pgarchive.wal_records import PAGE, is_written
 

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import psycopg
 
-from pgarchive.archiver.control_file import ControlFile
 from pgarchive.archiver.promotion import left_behind
+from pgarchive.control_file import ControlFile
 from pgarchive.errors import ArchiveError
 from pgarchive.wal import WalArchive
 from pgherd_instance.postgres import recovery_report, sessions

@@ -17,9 +17,9 @@ from pathlib import Path
 
 from pgarchive import replayed
 from pgarchive.archive import read_contents
-from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found
 from pgarchive.choose import Impossible
+from pgarchive.control_file import ControlFile
 from pgarchive.errors import ArchiveError, Damaged
 from pgarchive.names import Timeline, history_file
 from pgherd_instance.postgres.private_settings import Libraries

@@ -13,10 +13,10 @@ import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Target
 from pgarchive.codec.key_variables import KEYS
+from pgarchive.control_file import ControlFile
 from pgarchive.errors import ArchiveError
 from pgarchive.names import Segment
 from pgarchive.system import environment

@@ -19,9 +19,9 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
+from pgarchive.control_file import ControlFile
 from pgarchive.copy import stores
 from pgarchive.errors import ArchiveError
 from pgarchive.holds import Hold

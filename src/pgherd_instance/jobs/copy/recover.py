@@ -19,9 +19,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NoReturn
 
-from pgarchive.archiver.control_file import ControlFile
 from pgarchive.catalog import Found
 from pgarchive.choose import Target
+from pgarchive.control_file import ControlFile
 from pgarchive.copy import stores
 from pgarchive.errors import ArchiveError
 from pgarchive.holds import Hold
