@@ -1,8 +1,10 @@
-"""The fields of ``pg_control`` that the archiver needs (``ControlFileData`` in PostgreSQL's ``pg_control.h``)."""
+"""Reads ``pg_control`` without running a program (``ControlFileData`` in PostgreSQL's ``pg_control.h``)."""
 
 from __future__ import annotations
 
+import hashlib
 import struct
+import sys
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -33,3 +35,13 @@ class ControlFile:
         version, state, checkpoint, up_to_18, since_19 = _FIELDS.unpack_from((data / CONTROL).read_bytes())
         timeline = max(checkpoint, up_to_18 if version <= _FORMAT_OF_18 else since_19)
         return cls(timeline, in_recovery=state == _IN_ARCHIVE_RECOVERY)
+
+
+def stored_identifier(data: Path) -> int:
+    """Return the system identifier. Raises OSError."""
+    return int.from_bytes((data / CONTROL).read_bytes()[:8], sys.byteorder)
+
+
+def control_digest(data: Path) -> str:
+    """Return a digest that changes when a server or ``pg_rewind`` writes the file. Raises OSError."""
+    return hashlib.sha256((data / CONTROL).read_bytes()).hexdigest()

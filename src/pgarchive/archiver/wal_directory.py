@@ -15,6 +15,7 @@ import shutil
 import time
 from pathlib import Path
 
+from pgarchive.archiver.pid_file import PidFile
 from pgarchive.control_file import ControlFile
 from pgarchive.names import Segment, Timeline, history_file, is_history, is_segment
 from pgarchive.wal_records import PAGE, is_written
@@ -177,10 +178,12 @@ class WalDirectory:
 
     def is_running(self) -> bool:
         """True if the postmaster runs. A file that a killed one left behind does not count."""
+        pid = PidFile.read(self._data).pid
+        if pid is None:
+            return False
         try:
-            pid = int((self._data / "postmaster.pid").read_text().partition("\n")[0])
             os.kill(pid, 0)
-        except (FileNotFoundError, ProcessLookupError, ValueError):
+        except ProcessLookupError:
             return False
         except PermissionError:
             return True
@@ -189,14 +192,7 @@ class WalDirectory:
     def accepts_writes(self) -> bool:
         """True for a primary that has finished its recovery."""
         is_recovering = self.is_standby() or self.is_restoring()
-        return not is_recovering and self.is_running() and self._state() == "ready"
-
-    def _state(self) -> str:
-        """Return the status in the postmaster's lock file, or ''."""
-        try:
-            return "".join((self._data / "postmaster.pid").read_text().splitlines()[7:8]).strip()
-        except FileNotFoundError:
-            return ""
+        return not is_recovering and self.is_running() and PidFile.read(self._data).status == "ready"
 
     def is_restoring(self) -> bool:
         """True during archive recovery that will end in a new timeline."""
@@ -208,10 +204,10 @@ class WalDirectory:
 
     def stopping_for(self) -> float | None:
         """Seconds since the server was told to stop; None when it was not."""
+        if PidFile.read(self._data).status != "stopping":
+            return None
         try:
-            return (
-                time.time() - (self._data / "postmaster.pid").stat().st_mtime if self._state() == "stopping" else None
-            )
+            return time.time() - (self._data / "postmaster.pid").stat().st_mtime
         except FileNotFoundError:
             return None
 

@@ -14,7 +14,7 @@ from itertools import islice
 from pathlib import Path
 
 from pgarchive.codec.codec import Codec, codec_of, split_name
-from pgarchive.data_directory import CONTROL
+from pgarchive.control_file import stored_identifier
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, is_segment
 from pgarchive.ownership import notes
@@ -44,8 +44,7 @@ class Standing(Enum):
 def standing(cluster: Cluster, data: Path, variables: Mapping[str, str], root: Store) -> Standing:
     """Compare the data directory with the archives of all versions below ``root``. Raises Unavailable."""
     try:
-        with (data / CONTROL).open("rb") as control:
-            identifier = int.from_bytes(control.read(8), "little")
+        identifier = stored_identifier(data)
     except FileNotFoundError:
         return Standing.UNDECIDED
     codec = codec_of(variables)

@@ -12,8 +12,9 @@ import logging
 from enum import Enum
 from pathlib import Path
 
+from pgarchive.control_file import stored_identifier
 from pgherd_instance.generations.history import Record
-from pgherd_instance.postgres.data_directory import CONTROL, remove_directory, stored_identifier
+from pgherd_instance.postgres.data_directory import CONTROL, remove_directory
 from pgherd_instance.system.errors import InstanceError
 
 logger = logging.getLogger(__name__)

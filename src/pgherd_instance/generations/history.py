@@ -17,9 +17,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from pgarchive.control_file import stored_identifier
 from pgarchive.history import Generation, History, SwitchKind
 from pgherd_instance.generations import earlier_files
-from pgherd_instance.postgres.data_directory import stored_identifier
 from pgherd_instance.system.volume import HISTORY, major_of
 from pgherd_instance.system.whole_files import write_durably
 

@@ -9,12 +9,9 @@ image of an earlier version swaps in its copy at once, and may accept writes. So
 
 from __future__ import annotations
 
-import hashlib
-from pathlib import Path
-
+from pgarchive.control_file import control_digest
 from pgherd_instance.generations import journal
 from pgherd_instance.generations.journal import Journal, Kind, Phase
-from pgherd_instance.postgres.data_directory import CONTROL
 from pgherd_instance.system.volume import VolumeLayout
 from pgherd_instance.system.whole_files import write_durably
 
@@ -24,7 +21,7 @@ _DIGEST, _FAILURE = "unused-control", "failed-start"
 def record(layout: VolumeLayout) -> None:
     """Note the state of the new data before it is swapped in."""
     (layout.directory / _FAILURE).unlink(missing_ok=True)
-    write_durably(layout.directory / _DIGEST, _digest(layout.new))
+    write_durably(layout.directory / _DIGEST, control_digest(layout.new))
 
 
 def is_unused(layout: VolumeLayout) -> bool:
@@ -33,7 +30,7 @@ def is_unused(layout: VolumeLayout) -> bool:
     if entry is None or entry.phase is not Phase.FINISH or not _has_old_data_and_no_copy(layout, entry):
         return False
     try:
-        return (layout.directory / _DIGEST).read_text() == _digest(layout.data)
+        return (layout.directory / _DIGEST).read_text() == control_digest(layout.data)
     except OSError:
         return False
 
@@ -53,7 +50,3 @@ def _has_old_data_and_no_copy(layout: VolumeLayout, entry: Journal) -> bool:
     if entry.kind is Kind.LOGICAL:
         return entry.members == 1 and layout.previous(entry.identifiers[0]).is_dir()
     return entry.kind is Kind.IN_PLACE and layout.old.is_dir()
-
-
-def _digest(data: Path) -> str:
-    return hashlib.sha256((data / CONTROL).read_bytes()).hexdigest()

@@ -10,13 +10,13 @@ import logging
 from collections.abc import Mapping
 from pathlib import Path
 
+from pgarchive.control_file import stored_identifier
 from pgarchive.errors import ArchiveError
 from pgarchive.names import Timeline
 from pgarchive.succession.kept_data import continues
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.jobs import promotion_report
 from pgherd_instance.postgres import recovery_report, remote_access
-from pgherd_instance.postgres.data_directory import stored_identifier
 from pgherd_instance.replication import subscriptions
 from pgherd_instance.system import supervision, whole_files
 from pgherd_instance.system.volume import VolumeLayout

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import sys
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -42,11 +41,6 @@ def control(layout: InstanceLayout, data: Path) -> Mapping[str, str]:
 def identifier(layout: InstanceLayout, data: Path) -> str:
     """Return the system identifier of the data, or '' if there is none."""
     return control(layout, data).get("Database system identifier", "")
-
-
-def stored_identifier(data: Path) -> int:
-    """Read the system identifier without running a program. Raises OSError."""
-    return int.from_bytes((data / CONTROL).read_bytes()[:8], sys.byteorder)
 
 
 def recorded_limits(layout: InstanceLayout) -> Mapping[str, str]:

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import psutil
 
+from pgarchive.archiver.pid_file import PidFile
 from pgarchive.system.stall import StallLimit
 from pgherd_instance.system import processes
 
@@ -32,24 +33,24 @@ def find(data: Path) -> int | None:
     ``postmaster.pid`` may be stale, copied, or from another PID namespace, so the working directory must also match.
     """
     try:
-        pid = int((data / "postmaster.pid").read_text().split("\n", 1)[0])
-        return pid if data.samefile(f"/proc/{pid}/cwd") else None
+        pid = PidFile.read(data).pid
+        return pid if pid and data.samefile(f"/proc/{pid}/cwd") else None
     except (OSError, ValueError):
         return None
 
 
 def is_ready(data: Path, pid: int) -> bool:
-    """True if this postmaster has noted that it accepts connections."""
+    """True if this postmaster has noted that it accepts connections. An attempt to connect would log an error."""
     try:
-        first, *_, last = (data / "postmaster.pid").read_text().split()
+        noted = PidFile.read(data)
     except (OSError, ValueError):
         return False
-    return (first, last) == (str(pid), "ready")
+    return (noted.pid, noted.status) == (pid, "ready")
 
 
 def socket_directory(data: Path) -> str:
     """Return where the server of this data directory listens. Raises OSError if it does not."""
-    if directory := "".join((data / "postmaster.pid").read_text().splitlines()[4:5]):
+    if directory := PidFile.read(data).socket_directory:
         return directory
     raise FileNotFoundError(f"the server of {data} has no socket yet")
 

@@ -262,7 +262,7 @@ def prepared_transactions(data: Path, programs: Path) -> int:
 
 
 def _await_recovery(server: subprocess.Popen[bytes], data: Path) -> None:
-    while not _is_ready(server.pid, data):
+    while not postmaster.is_ready(data, server.pid):
         try:
             status = server.wait(PAUSE)
         except subprocess.TimeoutExpired:
@@ -275,15 +275,6 @@ def _log() -> str:
     """Name the place of our standard error. A detached job writes to its own file."""
     file = Path("/dev/stderr").resolve()
     return f"{file} in the pod" if file.is_file() else "the pod's log"
-
-
-def _is_ready(pid: int, data: Path) -> bool:
-    """Read the status from the lock file, as ``pg_ctl`` does. Each attempt to connect would log an error."""
-    try:
-        lines = (data / "postmaster.pid").read_text().splitlines()
-    except FileNotFoundError:
-        return False
-    return lines[:1] == [str(pid)] and [line.strip() for line in lines[7:8]] == ["ready"]
 
 
 @contextlib.contextmanager

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 import msgspec
 import psycopg
 
+from pgarchive.archiver.pid_file import PidFile
 from pgjobs.session_options import USUAL_DEFAULTS
 
 logger = logging.getLogger(__name__)
@@ -27,7 +28,6 @@ SET default_transaction_isolation = 'read committed'; SET pg_stat_statements.tra
 _FREE_SLOTS = """
 SELECT current_setting('max_connections')::int - count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'
 """
-_SOCKET_LINE, _STATUS_LINE = 4, 7
 
 
 class Unavailable(Exception):
@@ -89,10 +89,10 @@ class Connection:
     def _is_ready(self) -> bool:
         """True if the postmaster accepts connections at our socket. Upgrades and restores use private sockets."""
         try:
-            lines = [line.strip() for line in (self._data / "postmaster.pid").read_text().splitlines()]
-            return lines[_STATUS_LINE] == "ready" and lines[_SOCKET_LINE] == self._login["host"]
-        except (OSError, IndexError):
+            noted = PidFile.read(self._data)
+        except OSError:
             return False
+        return noted.status == "ready" and noted.socket_directory == self._login["host"]
 
     def _connect(self) -> None:
         try:

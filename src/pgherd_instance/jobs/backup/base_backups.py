@@ -44,6 +44,7 @@ from pgarchive.backup import backup
 from pgarchive.backup.backup import NotArchived
 from pgarchive.backup.draft import NoNewCheckpoint, maker_of
 from pgarchive.contents import Contents
+from pgarchive.control_file import stored_identifier
 from pgarchive.copy.state import request_comparison
 from pgarchive.errors import ArchiveError, ConfigurationError, Refused
 from pgarchive.expiry import earlier_versions, removal, renewal, retention
@@ -58,7 +59,6 @@ from pgherd_instance.jobs.backup import archive_status, soundness
 from pgherd_instance.jobs.backup.backup_attempts import Delayed, attempt
 from pgherd_instance.jobs.copy import predecessor
 from pgherd_instance.postgres import connection, written_by
-from pgherd_instance.postgres.data_directory import stored_identifier
 from pgherd_instance.system.volume import VolumeLayout
 
 logger = logging.getLogger(__name__)

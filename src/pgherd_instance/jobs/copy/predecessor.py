@@ -9,6 +9,7 @@ from pathlib import Path
 
 from pgarchive.choose import Impossible
 from pgarchive.codec.key_variables import EARLIER_KEY
+from pgarchive.control_file import stored_identifier
 from pgarchive.errors import ArchiveError
 from pgarchive.names import Timeline
 from pgarchive.ownership.record import CLUSTER
@@ -16,7 +17,6 @@ from pgarchive.succession.candidates import Namesake, Origin, candidates, select
 from pgarchive.succession.kept_data import continues
 from pgarchive.succession.namesakes import Namesakes
 from pgherd_instance.config.archive_settings import RECOVER
-from pgherd_instance.postgres.data_directory import stored_identifier
 from pgherd_instance.system import whole_files
 from pgherd_instance.system.volume import VolumeLayout, major_of
 

@@ -14,6 +14,7 @@ from typing import Protocol
 import psutil
 
 import pgjobs
+from pgarchive.archiver.pid_file import PidFile
 from pgarchive.system.waiting import within
 from pgherd_instance.dcs.client import Dcs
 from pgherd_instance.generations import journal
@@ -122,5 +123,7 @@ def _wait_until_all_paused(dcs: Dcs) -> None:
 
 def _main_program(layout: InstanceLayout) -> int:
     """Return the supervisor's PID. It is the postmaster's parent, because it adopts Patroni's orphans."""
-    postmaster = int((layout.data / "postmaster.pid").read_text().split("\n", 1)[0])
+    postmaster = PidFile.read(layout.data).pid
+    if postmaster is None:
+        raise Refused("PostgreSQL is not running")
     return int(psutil.Process(postmaster).ppid())

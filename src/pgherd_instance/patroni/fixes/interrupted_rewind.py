@@ -22,6 +22,7 @@ from typing import Any
 
 from patroni import global_config
 
+from pgarchive.control_file import control_digest
 from pgarchive.system.durability import sync
 from pgherd_instance.postgres.data_directory import CONTROL
 from pgherd_instance.system.patching import Original, wrap
@@ -56,7 +57,7 @@ def check_data_first(cycle: Original, ha: Any) -> Any:
 
 def store_fingerprint(data: Path) -> None:
     """Record the state of the data before ``pg_rewind`` runs."""
-    write_durably(VolumeLayout(data).rewind_fingerprint, f"{_control_digest(data)} {_files_digest(data)}")
+    write_durably(VolumeLayout(data).rewind_fingerprint, f"{control_digest(data)} {_files_digest(data)}")
 
 
 def disable_if_damaged(data: Path) -> bool:
@@ -66,16 +67,12 @@ def disable_if_damaged(data: Path) -> bool:
         return False
     control, _, files = fingerprint.read_text().partition(" ")
     # Another control file means that the rewind finished, or that the directory was replaced.
-    is_damaged = (data / CONTROL).exists() and control == _control_digest(data) and files != _files_digest(data)
+    is_damaged = (data / CONTROL).exists() and control == control_digest(data) and files != _files_digest(data)
     if is_damaged:
         (data / CONTROL).rename(data / DISABLED_CONTROL)
         sync((data / CONTROL).parent)
     fingerprint.unlink()
     return is_damaged
-
-
-def _control_digest(data: Path) -> str:
-    return hashlib.sha256((data / CONTROL).read_bytes()).hexdigest()
 
 
 def _files_digest(data: Path) -> str:
