@@ -226,3 +226,8 @@ class Instance:
             and member.timeline == timeline
             and (member.is_leader or (isinstance(member.lag, int) and member.lag <= max_lag))
         )
+
+
+def is_flagged(annotations: Mapping[str, str]) -> bool:
+    """True if the annotations ask for a rolling update."""
+    return annotations.get(ROLLING_UPDATE_FLAG, "").lower() == "true"

@@ -6,6 +6,7 @@ Only :mod:`pgherd.observe.patroni_state` knows which objects and annotations hol
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -14,7 +15,7 @@ from typing import Any
 
 from pgherd.facts.store import IN_CONFIG_MAPS, IN_ENDPOINTS, Store
 from pgherd.facts.unknown import Unknown
-from pgjobs.values import format_lsn
+from pgjobs.values import format_lsn, parse_time
 
 NO_CONFIGURATION = Unknown("Patroni has not written its configuration yet")
 
@@ -138,3 +139,28 @@ class PatroniState:
         if any(one.key is StateKey.CONFIG for one in objects):
             return replace(self, objects=objects, locks=locks)
         return PatroniState(locks, objects=objects, is_complete=self.is_complete)
+
+
+@dataclass(frozen=True)
+class TimelineChange:
+    """The start of a new ``timeline``.
+
+    Old Patroni versions do not record ``at`` and ``leader``. Both are also missing for timelines that a clone inherited
+    from its source.
+    """
+
+    timeline: int
+    at: datetime | None = None
+    leader: str = ""
+
+
+def read_changes(text: str) -> tuple[TimelineChange, ...]:
+    """Parse :attr:`PatroniState.timelines`, oldest first. Invalid text gives no changes."""
+    try:
+        return tuple(_change(*row) for row in json.loads(text))
+    except (ValueError, TypeError):
+        return ()
+
+
+def _change(timeline: int, _position: int, _reason: str, at: str = "", leader: str = "") -> TimelineChange:
+    return TimelineChange(timeline + 1, parse_time(at), leader)

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from pgherd.desired.patroni.server_parameters import RESTART_PARAMETERS
-from pgherd.facts.instances import Instance
+from pgherd.facts.instances import Instance, is_flagged
 from pgherd.facts.members import PatroniCluster, PendingChange
 from pgherd.facts.objects.merge_patch import merged
 from pgherd.facts.objects.metadata import OwnerReference
@@ -78,7 +78,6 @@ from pgjobs.keys import (
     READS,
     RENEW_AFTER,
     RESIZE,
-    ROLLING_UPDATE_FLAG,
     TEMPLATE_DIGEST,
     UPGRADE_SCRIPT_REPORT,
     VOLUME_ADJUSTED,
@@ -413,7 +412,7 @@ def _patched_pod(instance: Instance, metadata: Manifest) -> Instance:
         instance,
         annotations=annotations,
         template=annotations.get(TEMPLATE_DIGEST, instance.template),
-        flagged=annotations.get(ROLLING_UPDATE_FLAG) == "true",
+        flagged=is_flagged(annotations),
         role=role,
         reads=reads,
     )

@@ -10,7 +10,6 @@ belong to the data that the cluster was created from.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -19,9 +18,8 @@ import msgspec
 
 from pgherd.facts.objects.differences import Difference
 from pgherd.facts.observed import Observed
-from pgherd.facts.patroni_state import PatroniState
+from pgherd.facts.patroni_state import PatroniState, TimelineChange, read_changes
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin
-from pgjobs.values import parse_time
 
 NO_CHANGE = "[]"
 _RESTART = "RestartMember"
@@ -46,19 +44,6 @@ class Leadership:
     primary: str = ""
     timeline: int = 0
     hands_over: str = ""
-
-
-@dataclass(frozen=True)
-class TimelineChange:
-    """The start of a new ``timeline``.
-
-    Old Patroni versions do not record ``at`` and ``leader``. Both are also missing for timelines that a clone inherited
-    from its source.
-    """
-
-    timeline: int
-    at: datetime | None = None
-    leader: str = ""
 
 
 def timelines(state: PatroniState) -> str:
@@ -110,18 +95,6 @@ def new_failovers(before: Ledger, after: Ledger) -> tuple[Cause, ...]:
 
 def _failovers(ledger: Ledger) -> Iterator[Cause]:
     return (cause for entry in ledger.entries for cause in entry.causes if cause.origin is Origin.FAILOVER)
-
-
-def read_changes(text: str) -> tuple[TimelineChange, ...]:
-    """Parse the timeline history, oldest first. Invalid text gives no changes."""
-    try:
-        return tuple(_read(*row) for row in json.loads(text))
-    except (ValueError, TypeError):
-        return ()
-
-
-def _read(timeline: int, _position: int, _reason: str, at: str = "", leader: str = "") -> TimelineChange:
-    return TimelineChange(timeline + 1, parse_time(at), leader)
 
 
 def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datetime) -> Ledger:

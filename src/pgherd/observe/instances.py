@@ -6,11 +6,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from types import MappingProxyType
 
-from pgherd.facts.instances import Instance
+from pgherd.facts.instances import Instance, is_flagged
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.objects.pods import Pod, has_container_error, troubles
 from pgherd.facts.unknown import Unknown
-from pgjobs.keys import READS, ROLLING_UPDATE_FLAG, TEMPLATE_DIGEST
+from pgjobs.keys import READS, TEMPLATE_DIGEST
 
 POSTGRES = "postgres"
 
@@ -56,7 +56,7 @@ def _instance(pod: Pod, ordinal: int, patroni: PatroniCluster | Unknown, role_la
         restarts=container.restart_count if container is not None else 0,
         ready=pod.ready,
         terminating=metadata.deleting,
-        flagged=metadata.annotations.get(ROLLING_UPDATE_FLAG, "").lower() == "true",
+        flagged=is_flagged(metadata.annotations),
         template=metadata.annotations.get(TEMPLATE_DIGEST, ""),
         images={container.name: container.image for container in (*pod.spec.containers, *pod.spec.init_containers)},
         annotations=metadata.annotations,

@@ -6,7 +6,6 @@ The command waits instead of failing, because the server would then stream the s
 
 from __future__ import annotations
 
-import json
 import logging
 import os
 import time
@@ -25,6 +24,7 @@ from pgarchive.wal import open_archive
 from pgherd_instance.postgres import connection, data_directory, sessions
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.sampler.replication.reading import WITHHOLDING
+from pgherd_instance.system import cached_configuration
 from pgherd_instance.system.volume import major_of
 from pgjobs.values import parse_lsn
 
@@ -55,10 +55,8 @@ def main(arguments: Sequence[str]) -> int:
 
 def _is_following(data: Path) -> bool:
     """False once a promotion has begun, which replays all WAL."""
-    try:
-        is_standby = bool(json.loads((data / "patroni.dynamic.json").read_text()).get("standby_cluster"))
-    except (OSError, ValueError):
-        is_standby = True
+    cached = cached_configuration.read(data)
+    is_standby = cached is None or bool(cached.get("standby_cluster"))
     return is_standby and not (data / "promote").exists()
 
 

@@ -8,7 +8,6 @@ admit no member.
 from __future__ import annotations
 
 import contextlib
-import json
 import logging
 import os
 from collections.abc import Mapping
@@ -24,8 +23,7 @@ from pgherd_instance.dcs.bootstrap_keys import INITIALIZE
 from pgherd_instance.dcs.client import Dcs, wait
 from pgherd_instance.dcs.kubernetes_api import Api, ApiError
 from pgherd_instance.postgres import recovery_report, unproven_data
-from pgherd_instance.supervisor import pause
-from pgherd_instance.system import whole_files
+from pgherd_instance.system import cached_configuration
 from pgherd_instance.system.volume import ORIGINAL_FILE, VolumeLayout, major_of
 from pgherd_instance.system.volume_owner import VolumeOwner
 from pgjobs.admission import Request, copied_from, is_stamped, request_in, stamp
@@ -192,9 +190,8 @@ def _mark_as_clone(environment: Environment) -> None:
     def as_clone(dynamic: Mapping[str, Any]) -> dict[str, Any]:
         return {**dynamic, "postgresql": {**(dynamic.get("postgresql") or {}), "cloned": True}}
 
-    cache = environment.paths.data / pause.COPY
-    with contextlib.suppress(FileNotFoundError, ValueError):
-        whole_files.write(cache, json.dumps(as_clone(json.loads(cache.read_text()))), 0o600)
+    if (cached := cached_configuration.read(environment.paths.data)) is not None:
+        cached_configuration.write(environment.paths.data, as_clone(cached))
     os.environ.clear()
     os.environ.update(patroni_environment(environment, bin_dir="/usr/bin"))
     Dcs(membership(environment), reports=True).change_configuration(as_clone)

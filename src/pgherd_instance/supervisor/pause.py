@@ -8,22 +8,15 @@ that is really paused has the setting in its DCS.
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 
-from pgherd_instance.system import whole_files
-
-COPY = "patroni.dynamic.json"
+from pgherd_instance.system import cached_configuration
 
 
 def remove_from_cache(data: Path) -> bool:
     """Remove ``pause`` from the cache and return True if it was set. An unreadable cache is left to Patroni."""
-    file = data / COPY
-    try:
-        copy = json.loads(file.read_text())
-    except (OSError, ValueError):
+    cached = cached_configuration.read(data)
+    if cached is None or cached.pop("pause", None) is None:
         return False
-    if not isinstance(copy, dict) or copy.pop("pause", None) is None:
-        return False
-    whole_files.write(file, json.dumps(copy), 0o600)
+    cached_configuration.write(data, cached)
     return True

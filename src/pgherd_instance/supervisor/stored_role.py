@@ -8,15 +8,13 @@ Starting as a standby instead would rewind the data, and discard the rows that t
 
 from __future__ import annotations
 
-import json
 import os
 from pathlib import Path
 
 from pgherd_instance.config.configuration import membership
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.patroni_environment import patroni_environment
-from pgherd_instance.supervisor import pause
-from pgherd_instance.system import imports
+from pgherd_instance.system import cached_configuration, imports
 from pgherd_instance.system.errors import InstanceError
 
 
@@ -41,8 +39,5 @@ def check_standby_start(environment: Environment) -> None:
 
 def is_of_writable_cluster(data: Path) -> bool:
     """True if the cached configuration names no source. Without a cache, Patroni uses the environment."""
-    try:
-        cached = json.loads((data / pause.COPY).read_text())
-    except (OSError, ValueError):
-        return False
-    return isinstance(cached, dict) and bool(cached) and not cached.get("standby_cluster")
+    cached = cached_configuration.read(data)
+    return not cached.get("standby_cluster") if cached else False

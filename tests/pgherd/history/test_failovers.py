@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from msgspec import structs
 
-from pgherd.facts.patroni_state import PatroniState
+from pgherd.facts.patroni_state import PatroniState, read_changes
 from pgherd.history.failovers import (
     NO_CHANGE,
     REQUESTED,
@@ -14,7 +14,6 @@ from pgherd.history.failovers import (
     new_failovers,
     note_failovers,
     note_leadership,
-    read_changes,
     timelines,
 )
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin, RecordedStep

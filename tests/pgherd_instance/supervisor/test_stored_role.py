@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pgherd_instance.supervisor import pause, stored_role
+from pgherd_instance.supervisor import stored_role
+from pgherd_instance.system import cached_configuration
 
 
 @pytest.mark.parametrize(
@@ -20,5 +21,5 @@ from pgherd_instance.supervisor import pause, stored_role
 )
 def test_the_role_on_a_volume(tmp_path, cached, is_writable):
     if cached is not None:
-        (tmp_path / pause.COPY).write_text(cached)
+        (tmp_path / cached_configuration.FILE).write_text(cached)
     assert stored_role.is_of_writable_cluster(tmp_path) is is_writable

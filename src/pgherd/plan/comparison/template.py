@@ -21,6 +21,7 @@ from hashlib import blake2b
 from typing import Any
 
 from pgherd.api.quantity import parse
+from pgherd.facts.instances import is_flagged
 from pgherd.facts.objects.requested_images import images_record
 from pgherd.facts.objects.view import fields
 from pgherd.facts.objects.workloads import Deployment, StatefulSet
@@ -110,7 +111,7 @@ def is_new_template(current: StatefulSet, statefulset: Manifest) -> bool:
 
 def flag_in_template(kind: str, workload: StatefulSet | Deployment) -> str:
     """Return an explanation if each new pod gets the rolling update flag; otherwise empty."""
-    if _annotations(workload).get(ROLLING_UPDATE_FLAG, "").lower() != "true":
+    if not is_flagged(_annotations(workload)):
         return ""
     fix = f"remove the annotation {ROLLING_UPDATE_FLAG} from the pod template of {kind}/{workload.metadata.name}"
     return f"a new pod would have the flag too; {fix}"

@@ -7,16 +7,15 @@ image compares the parameter itself.
 
 from __future__ import annotations
 
-import json
 from datetime import datetime, timedelta
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole, PatroniCluster
 from pgherd.facts.observed import Observed
+from pgherd.facts.patroni_state import read_changes
 from pgherd.facts.reports.member_settings import knows_settings
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.leadership.candidates import is_synchronous
-from pgjobs.values import parse_time
 
 REJOINS_WITHIN = timedelta(minutes=1)
 """Time after a promotion in which a replica that does not stream yet is expected to. It is fixed, because the pod is
@@ -30,7 +29,8 @@ def is_becoming_synchronous(observed: Observed, replica: Instance, now: datetime
         return False
     if not isinstance(patroni, PatroniCluster) or not lacks_standby(patroni) or not may_be_chosen(member):
         return False
-    promoted = _last_promotion(observed.known_state.timelines)
+    changes = read_changes(observed.known_state.timelines)
+    promoted = changes[-1].at if changes else None
     return member.state == "streaming" or (promoted is not None and now - promoted < REJOINS_WITHIN)
 
 
@@ -48,11 +48,3 @@ def may_be_chosen(member: Member) -> bool:
     """True if the member is not synchronous yet, and its tags allow that."""
     is_excluded = any(member.tags.get(tag) for tag in ("nosync", "replicatefrom"))
     return not member.is_synchronous and member.may_lead and not is_excluded
-
-
-def _last_promotion(timelines: str) -> datetime | None:
-    """Read the time from Patroni's history, whose entries have it in fourth place."""
-    try:
-        return parse_time(json.loads(timelines)[-1][3])
-    except (ValueError, LookupError, TypeError):
-        return None

@@ -20,6 +20,7 @@ from pgherd.desired.poolers.deployment import ONE_AT_A_TIME, desired_pooler
 from pgherd.desired.poolers.settings import poolers, runs_beside_postgresql, unknown_users
 from pgherd.desired.poolers.user_list import desired_version
 from pgherd.errors import Fault
+from pgherd.facts.instances import is_flagged
 from pgherd.facts.objects.pods import Pod
 from pgherd.facts.objects.view import fields
 from pgherd.facts.objects.workloads import Deployment
@@ -33,7 +34,6 @@ from pgherd.plan.poolers.settings import with_present_template
 from pgherd.plan.poolers.user_lists import template_version
 from pgherd.plan.rollout_slots import held_back
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
-from pgjobs.keys import ROLLING_UPDATE_FLAG
 
 RECHECK = 10.0
 _PRIORITY_CLASS = ("podPriorityClassName", "pod_priority_class_name")
@@ -126,7 +126,7 @@ def _flagged_pods(cluster: Cluster) -> Iterator[Step | Blocked]:
     pods = [pod for pod in cluster.observed.children.get("Pod", {}).values() if isinstance(pod, Pod)]
     for pooler in cluster.observed.poolers:
         own = [pod for pod in pods if pod.metadata.labels.get(LABEL) == pooler.name]
-        flagged = [pod for pod in own if pod.metadata.annotations.get(ROLLING_UPDATE_FLAG, "").lower() == "true"]
+        flagged = [pod for pod in own if is_flagged(pod.metadata.annotations)]
         if not flagged:
             continue
         deployment = cluster.observed.child("Deployment", pooler.name)

@@ -31,6 +31,7 @@ from pgherd_instance.postgres.private_settings import PRELOADED
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.replay import Check, beside_original, recovered, replay
 from pgherd_instance.postgres.wal_placement import place_wal
+from pgherd_instance.system import cached_configuration
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.tablespaces import SharedTablespace
 from pgherd_instance.system.volume import major_of
@@ -144,7 +145,7 @@ class Copy:
         """Make the copy the data directory. Raises OlderServer, because not every source records its writers."""
         older_server.check_data(self._programs(self.target), self.layout.data)
         # If the pod restarted now, Patroni would take the source's configuration from this file, including its slots.
-        (self.layout.data / "patroni.dynamic.json").unlink(missing_ok=True)
+        (self.layout.data / cached_configuration.FILE).unlink(missing_ok=True)
         new_data.complete(self.data)
 
     def _create_new_cluster(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,6 +15,7 @@ from pgherd_instance.postgres.data_directory import delete_scratch
 from pgherd_instance.postgres.private_settings import installed
 from pgherd_instance.postgres.programs import InstanceLayout, run
 from pgherd_instance.postgres.sessions import Session, value
+from pgherd_instance.system import cached_configuration
 from pgherd_instance.system.errors import InstanceError
 
 TEMPLATE = "SELECT pg_catalog.row_to_json(d) FROM pg_catalog.pg_database AS d WHERE datname = 'template0'"
@@ -50,9 +50,7 @@ def create_cluster(layout: InstanceLayout, target: str, conninfo: str) -> None:
     upgrade_cost.record_initdb(layout, time.monotonic() - began)
     with (layout.new / "postgresql.conf").open("a") as stream:
         stream.write(configuration)
-    dynamic = layout.data / "patroni.dynamic.json"
-    if dynamic.exists():
-        shutil.copy2(dynamic, layout.new)
+    cached_configuration.copy(layout.data, layout.new)
     # Doing this now adds no downtime. pg_upgrade never lowers the timeline.
     if timeline := timelines.unused(target):
         timelines.begin(layout, layout.new, target, timeline)

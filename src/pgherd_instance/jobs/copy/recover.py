@@ -10,7 +10,6 @@ Unlike a clone, the data keeps its major version, and its WAL continues the pred
 from __future__ import annotations
 
 import argparse
-import json
 import logging
 import os
 import time
@@ -38,6 +37,7 @@ from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.jobs.copy.recovery_source import Decision, Sources, record_successor
 from pgherd_instance.postgres import archive_copy, connection, recovery_report
 from pgherd_instance.postgres.replay_check import ShortReplay
+from pgherd_instance.system import cached_configuration
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.member_settings import KEPT_DEFAULTS, SECTION
 
@@ -149,8 +149,8 @@ def _recover(sources: Sources, data: Path) -> None:
 def _kept_defaults(data: Path) -> object:
     """Return the predecessor's :data:`~pgjobs.member_settings.KEPT_DEFAULTS`; None if its backup has none."""
     try:
-        return json.loads((data / "patroni.dynamic.json").read_bytes())["postgresql"][SECTION][KEPT_DEFAULTS]
-    except (OSError, ValueError, LookupError):
+        return (cached_configuration.read(data) or {})["postgresql"][SECTION][KEPT_DEFAULTS]
+    except LookupError:
         return None
 
 

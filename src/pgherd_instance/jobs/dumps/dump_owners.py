@@ -8,13 +8,12 @@ and a job expires and restores only its own dumps.
 from __future__ import annotations
 
 import contextlib
-import json
 import logging
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from pgarchive.errors import AlreadyStored, Missing
+from pgarchive.errors import AlreadyStored
 from pgarchive.ownership.record import Cluster
 from pgarchive.store import Store
 from pgherd_instance.config.wal_environment import uid_in
@@ -71,9 +70,9 @@ class Dumps:
 
 def _owner(store: Store, timestamp: int) -> Cluster | None:
     try:
-        recorded = json.loads(b"".join(store.read(f"{timestamp}{dump_store.MANIFEST}")))["cluster"]
+        recorded = dump_store.read_manifest(store, timestamp)["cluster"]
         return Cluster(recorded["namespace"], recorded["name"])
-    except (Missing, ValueError, KeyError, TypeError):
+    except (ValueError, KeyError, TypeError):
         return None
 
 

@@ -12,7 +12,6 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import itertools
-import json
 import logging
 import re
 import subprocess
@@ -24,7 +23,6 @@ from dataclasses import dataclass
 from psycopg.conninfo import make_conninfo
 
 from pgarchive.codec.compression import decompress
-from pgarchive.errors import Missing
 from pgarchive.store import Store
 from pgarchive.system.progress import Progress, readable
 from pgdiagnosis import log_texts
@@ -108,11 +106,8 @@ def restore(store: Store, desired: str, host: str, *, is_copy: bool = False) -> 
 
 
 def _files(store: Store, timestamp: int) -> list[StoredFile]:
-    """Return the dump's files, roles first. Dumps of the Zalando operator have no manifest."""
-    try:
-        description = json.loads(b"".join(store.read(f"{timestamp}{dump_store.MANIFEST}")))
-    except Missing:
-        description = {}
+    """Return the dump's files, roles first."""
+    description = dump_store.read_manifest(store, timestamp)
     files = [
         StoredFile(file["name"], file["size"], file["sha256"], file["database"])
         for file in description.get("files") or ()

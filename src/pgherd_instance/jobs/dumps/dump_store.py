@@ -5,6 +5,7 @@ Objects have the same names as with the Zalando operator, so existing restore sc
 
 from __future__ import annotations
 
+import json
 import logging
 import time
 from collections.abc import Mapping, Sequence
@@ -13,6 +14,7 @@ from typing import Any
 
 from psycopg.conninfo import make_conninfo
 
+from pgarchive.errors import Missing
 from pgarchive.store import Store, open_store
 from pgarchive.system.numbers import retention_days
 from pgherd_instance.config.wal_environment import FILES
@@ -125,3 +127,11 @@ def conninfo(database: str) -> str:
     A connection to a vanished server times out after two minutes instead of several hours.
     """
     return str(make_conninfo(dbname=database, **KEEPALIVES))
+
+
+def read_manifest(store: Store, timestamp: int) -> dict[str, Any]:
+    """Return a dump's manifest; empty for a dump of the Zalando operator, which has none. Raises ValueError."""
+    try:
+        return dict(json.loads(b"".join(store.read(f"{timestamp}{MANIFEST}"))))
+    except Missing:
+        return {}

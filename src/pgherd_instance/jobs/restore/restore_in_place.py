@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import struct
 import time
 from dataclasses import replace
@@ -36,7 +35,7 @@ from pgherd_instance.postgres.headroom import Headroom, NoHeadroom
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.postgres.replay import beside_original, replay
 from pgherd_instance.postgres.replay_check import ShortReplay
-from pgherd_instance.system import disk_space, tablespaces
+from pgherd_instance.system import cached_configuration, disk_space, tablespaces
 from pgherd_instance.system.errors import InstanceError
 from pgjobs.values import parse_lsn
 
@@ -94,9 +93,7 @@ def restore_data(layout: InstanceLayout, target_time: str, backup: str = "", max
         raise InstanceError(f"the backup cannot be restored: {error}") from None
     # The slots of subscriptions are past the restored rows, and the previous data needs them for a rollback.
     restored_data.prepare_stopped(layout, layout.new, replaces_source=True)
-    dynamic = layout.data / "patroni.dynamic.json"
-    if dynamic.exists():
-        shutil.copy2(dynamic, layout.new)
+    cached_configuration.copy(layout.data, layout.new)
     _assign_identifier(layout.new)
     current = int(control(layout, layout.data)["Latest checkpoint's TimeLineID"])
     return timelines.after(max(current, timelines.newest(found.directory.archive)))
