@@ -38,7 +38,7 @@ def test_troubleshooting_lists_every_runbook_and_every_reason_that_needs_action(
     assert [page for page in runbooks if page not in HELP] == []
     reasons = (pair for one in CONDITIONS.values() for pair in one.reasons.items())
     needing_action = {reason for reason, meaning in reasons if meaning.severity is Severity.ACTION}
-    assert {reason for reason in needing_action if f"`{reason}`" not in HELP} == {"NotYetHandled"}, "nothing sets it"
+    assert {reason for reason in needing_action if f"`{reason}`" not in HELP} == set()
 
 
 def test_the_site_starts_with_the_readme() -> None:

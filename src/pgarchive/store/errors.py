@@ -100,12 +100,12 @@ def meaning(error: Exception, name: str, store: object) -> ArchiveError:
     is_denied = status in (401, 403) or code == DENIED or _IMMUTABLE in text
     if is_denied or isinstance(error, (PermissionDeniedError, UnauthenticatedError)):
         return Refused(message)
-    if not isinstance(error, (BaseError, OSError)) or _is_final(text, code, status):
+    if not isinstance(error, (BaseError, OSError)) or _is_final(code, status):
         return Unavailable(message)
     return Transient(message, timed_out="kind: Timeout" in text)
 
 
-def _is_final(text: str, code: str, status: int) -> bool:
+def _is_final(code: str, status: int) -> bool:
     """True if a retry would fail in the same way."""
     if status:
         return status < 500 and status not in _TRANSIENT_STATUSES

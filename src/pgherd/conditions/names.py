@@ -57,7 +57,6 @@ class Reason(StrEnum):
 
     VALID = "Valid"
     INVALID = "Invalid"
-    NOT_YET_HANDLED = "NotYetHandled"
     VERSION_PAST_END_OF_LIFE = "VersionPastEndOfLife"
     EARLIER_IMAGE = "EarlierImage"
     WARNINGS = "Warnings"

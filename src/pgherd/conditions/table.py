@@ -138,9 +138,6 @@ CONDITIONS: Mapping[str, Description] = {
             Reason.INVALID: Meaning(
                 ACTION, "the manifest is invalid; pods keep running, and its usable parts can apply"
             ),
-            Reason.NOT_YET_HANDLED: Meaning(
-                ACTION, "the manifest is valid, but uses a feature that this version lacks"
-            ),
             Reason.VERSION_PAST_END_OF_LIFE: Meaning(
                 NOTE, "this major version has reached end of life; upgrade it", "upgrades.md"
             ),

@@ -59,7 +59,6 @@ class LogOptions:
     follow: bool = False
     tail: int | None = None
     previous: bool = False
-    timestamps: bool = False
 
     @property
     def parameters(self) -> dict[str, str]:
@@ -67,7 +66,7 @@ class LogOptions:
         parameters = {"container": self.container} if self.container else {}
         if self.tail is not None:
             parameters["tailLines"] = str(self.tail)
-        flags = {"follow": self.follow, "previous": self.previous, "timestamps": self.timestamps}
+        flags = {"follow": self.follow, "previous": self.previous}
         return parameters | {name: "true" for name, on in flags.items() if on}
 
 

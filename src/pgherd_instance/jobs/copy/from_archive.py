@@ -16,7 +16,6 @@ import psycopg
 from pgarchive import data_size, holds, switches, writers
 from pgarchive.archive import open_archive, read_contents
 from pgarchive.choose import Choice, Impossible, Target, choose
-from pgarchive.contents import Contents
 from pgarchive.errors import ArchiveError
 from pgarchive.ownership.guard import is_own
 from pgarchive.restore import fallback, restore
@@ -70,7 +69,7 @@ def main(arguments: Sequence[str]) -> int:
         reason = choice.reason if isinstance(choice, Impossible) else ""
         if leader and isinstance(choice, Choice):
             share = options.threshold_backup_size_percentage / 100
-            reason = choice.doubt or too_far(contents, choice, leader, options.threshold_megabytes * MEBIBYTE, share)
+            reason = choice.doubt or too_far(choice, leader, options.threshold_megabytes * MEBIBYTE, share)
         elif isinstance(choice, Choice):
             reason = _other_data(choice, unproven_data.awaited(VolumeLayout(options.datadir)))
         if reason or isinstance(choice, Impossible):
@@ -154,7 +153,7 @@ def query_leader(connstring: str) -> Leader | None:
     return Leader(row[0], row[1], parse_lsn(row[2])) if row else None
 
 
-def too_far(contents: Contents, choice: Choice, leader: Leader, most: int, share: float) -> str:
+def too_far(choice: Choice, leader: Leader, most: int, share: float) -> str:
     """Return why copying the leader is cheaper or necessary, or '' if the archive is the better source.
 
     The WAL to replay may be at most ``most`` bytes, and at most ``share`` of the cluster's size.

@@ -43,7 +43,7 @@ def run(conninfo: str, layout: VolumeLayout, *, checks_all: bool = False) -> boo
     """Return True if all indexes are in order. Raises psycopg.Error if the server is gone."""
     with sessions.exclusively(conninfo, LOCK):
         repair = Repair(conninfo, is_foreign=layout.doubted_indexes.exists(), checks_all=checks_all)
-        if gate.is_closed(layout.data) and not _guard(repair, layout):
+        if gate.is_closed(layout.data) and not _guard(repair):
             return False
         _open_gate(conninfo, layout)
         repair.b_trees()
@@ -55,7 +55,7 @@ def run(conninfo: str, layout: VolumeLayout, *, checks_all: bool = False) -> boo
         return repair.succeeded
 
 
-def _guard(repair: Repair, layout: VolumeLayout) -> bool:
+def _guard(repair: Repair) -> bool:
     """Return True once clients may write."""
     with sessions.connect(repair.conninfo) as server:
         gate.end_clients(server.execute)  # one may have been logging in while the gate closed

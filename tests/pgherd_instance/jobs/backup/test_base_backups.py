@@ -124,7 +124,7 @@ def test_a_replica_is_built_from_the_archive_if_that_is_cheaper() -> None:
     assert isinstance(choice, Choice)
 
     def reason(behind: int, system_identifier: int = backup.system_identifier) -> str:
-        return too_far(archive, choice, Leader(system_identifier, 1, backup.start_lsn + behind), 1 << 30, 0.3)
+        return too_far(choice, Leader(system_identifier, 1, backup.start_lsn + behind), 1 << 30, 0.3)
 
     assert reason(300 << 20) == ""
     assert "400 MB of WAL were written since" in reason(400 << 20)
@@ -139,7 +139,7 @@ def test_growth_since_the_full_backup_counts_towards_the_size() -> None:
     choice = choose(archive, Target(time=time_of(25)))
     assert isinstance(choice, Choice)
     leader = Leader(chain[1].system_identifier, 1, chain[1].start_lsn + (400 << 20))
-    assert too_far(archive, choice, leader, 1 << 30, 0.3) == ""
+    assert too_far(choice, leader, 1 << 30, 0.3) == ""
 
 
 def test_a_repeated_request_makes_no_second_backup(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -18,7 +18,7 @@ from pgherd_instance.replication import Session, properties
 from pgherd_instance.replication.limits import PARSING
 from pgjobs.differences import Difference
 
-VALUES = "SELECT name, setting, coalesce(unit, ''), source, context, category FROM pg_catalog.pg_settings"
+VALUES = "SELECT name, setting, source, context, category FROM pg_catalog.pg_settings"
 CUSTOM = """
 SELECT name, setting FROM pg_file_settings
 WHERE name ~ '[.]' AND applied AND lower(name) NOT IN (SELECT lower(name) FROM pg_settings)
@@ -46,7 +46,6 @@ UTC = re.compile(r"(etc/)?(utc|gmt0?|uct|universal|zulu)")
 @dataclass(frozen=True)
 class Setting:
     value: str
-    unit: str
     origin: str
     context: str
     category: str
