@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 from psycopg import sql
 
-from pgherd_instance.postgres import gate, sessions, subscription_hold
+from pgherd_instance.postgres import gate, sessions
+from pgherd_instance.postgres.gate import HOLD_DIRECTORY
 from pgherd_instance.system.errors import InstanceError
 from tests.pgherd_instance.queries import conninfo, rows
 from tests.support.host.polling import eventually
@@ -91,10 +92,10 @@ def test_a_gate_that_would_not_hold_them_says_so(replica: Server) -> None:
 def test_a_demoted_primary_may_stream(tmp_path: Path) -> None:
     gate.mark(tmp_path, closed=True)
     gate.prepare_start(tmp_path)
-    assert (tmp_path / subscription_hold.DIRECTORY).exists()
+    assert (tmp_path / HOLD_DIRECTORY).exists()
     (tmp_path / "standby.signal").touch()
     gate.prepare_start(tmp_path)
-    assert not (tmp_path / subscription_hold.DIRECTORY).exists()
+    assert not (tmp_path / HOLD_DIRECTORY).exists()
 
 
 def test_the_users_search_path_stays(tmp_path: Path) -> None:
@@ -103,5 +104,5 @@ def test_the_users_search_path_stays(tmp_path: Path) -> None:
     for closed in (True, True, False):
         with gate.editing(tmp_path):
             gate.mark(tmp_path, closed=closed)
-        assert file.read_text().count(f"{subscription_hold.DIRECTORY}:/team''s:$libdir'") == closed
+        assert file.read_text().count(f"{HOLD_DIRECTORY}:/team''s:$libdir'") == closed
     assert file.read_text() == own

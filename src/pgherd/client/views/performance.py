@@ -15,12 +15,20 @@ from datetime import datetime
 import msgspec
 from msgspec.structs import replace
 
+from pgdiagnosis import planning, queries
 from pgdiagnosis.causes import CLUSTER, Cause, Change, Fix, Kind
+from pgdiagnosis.charging import charge, statement_key
+from pgdiagnosis.diagnosis import diagnose
+from pgdiagnosis.frames import Frame
 from pgdiagnosis.incidents import Incident
-from pgdiagnosis.report import LEAD_TIME, Report, StatementRow
+from pgdiagnosis.plans import Plan, Table, outline
+from pgdiagnosis.report import LEAD_TIME, Report, StatementRow, report
 from pgdiagnosis.rules import memory
+from pgdiagnosis.rules.comparison import Comparison
+from pgdiagnosis.rules.suspects import suspects
+from pgdiagnosis.sessions import Session as DatabaseSession
+from pgherd.client.queries import json_script, json_values
 from pgherd.client.session import Session
-from pgherd.client.views import watching
 from pgherd.client.views.fixes import Circumstances, applicable, still_holding
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
@@ -40,6 +48,15 @@ from pgjobs.queries import SamplesArguments
 PERIOD = 1800
 TIMEOUT = 15.0
 KILLED = "the container ran out of memory and was killed"
+
+SAMPLES = 5
+"""One is taken each second."""
+EXAMINED = 2
+"""Number of the busiest statements whose plans are read."""
+WATCHED = (
+    f"This member has no samples, so it was watched for {SAMPLES} seconds. "
+    "Causes that need the past or CPU times cannot be found."
+)
 
 
 @dataclass(frozen=True)
@@ -81,7 +98,7 @@ async def read_performance(session: Session, name: str, question: Question) -> P
     leader = members.leader.name if members.leader and members.leader.name in names else names[0]
     note = ""
     if question.at is None and not reports.get(leader, Report()).at:
-        reports[leader], note = await watching.watch(session, leader, members.superuser), watching.NOTE
+        reports[leader], note = await _watch(session, leader, members.superuser), WATCHED
     member = max(reports, key=lambda member: _relevance(reports[member]), default=leader)
     entries = await read_history(session.kube, Key(session.namespace, name))
     asked = question.at.timestamp() if question.at else time.time()
@@ -179,3 +196,46 @@ def _addressed(cause: Cause, name: str, replica: str) -> Cause:
         replace(fix, code=f"{fix.code} --member {replica}") if fix.signals and replica else fix for fix in cause.fixes
     )
     return replace(cause, fixes=tuple(named(fix, name) for fix in fixes))
+
+
+async def _watch(session: Session, pod: str, superuser: str) -> Report:
+    """Return the report of the next seconds. Raises PgherdError if the server does not answer.
+
+    This diagnoses a member that has no sampler, such as one with the Spilo image, through psql.
+    """
+    script = [queries.SERVER, *["SELECT pg_sleep(1)", queries.SESSIONS] * SAMPLES, queries.SERVER]
+    first, *values, last = await json_values(session, pod, superuser, script, "postgres")
+    before, after = (msgspec.json.decode(value, type=queries.Server) for value in (first, last))
+    frame, running = Frame(time.time(), SAMPLES), dict[str, DatabaseSession]()
+    for value in values:
+        sample = msgspec.json.decode(value, type=list[DatabaseSession])
+        charge(frame, sample)
+        running |= {statement_key(one.database, one.query_id, one.query): one for one in sample if one.role}
+    frame.state = after.state(frame.state.locks)
+    frame.counters["writes"] = after.writes - before.writes
+    busiest = suspects(Comparison(frame, Frame(0)))
+    for suspect in busiest[:EXAMINED] if frame.state.has_spare_connections else ():
+        if suspect.key in running:
+            suspect.work.plan = await _examine(session, pod, superuser, running[suspect.key])
+    frame.causes = diagnose(frame, None)
+    return report([frame], None, [], frame.end)
+
+
+async def _examine(session: Session, pod: str, superuser: str, running: DatabaseSession) -> Plan | None:
+    """Return the plan, or None. Errors are dropped, because the server's messages contain constants."""
+    if not (script := planning.psql_script(running.query)):
+        return None
+    try:
+        (login,) = await json_values(
+            session, pod, superuser, [planning.login(running.role, running.database)], "postgres"
+        )
+        for is_superuser in msgspec.json.decode(login, type=list[bool]):
+            script = f"{planning.TRUSTED_PATH};\n" * is_superuser + script
+            options = planning.options(superuser=is_superuser)
+            *_, explained = await json_script(session, pod, (running.role, running.database), script, options)
+            plan = outline(msgspec.json.decode(explained)[0], time.time())
+            (tables,) = await json_values(session, pod, superuser, [planning.tables(plan)], running.database)
+            return msgspec.structs.replace(plan, tables=msgspec.json.decode(tables, type=tuple[Table, ...]))
+    except PgherdError:
+        pass
+    return None

@@ -1,6 +1,6 @@
 """Does the work of the switch before it is requested, so that no step first fails while writes are stopped.
 
-* :mod:`run` is the worker's last step before "ready to switch". It copies the remaining :mod:`content`, and tries the
+* :mod:`run` is the worker's last step before "ready to switch". It copies the remaining content, and tries the
   fence, the cleanup and the way back (:mod:`endings`).
 * :mod:`scratch` provides databases that exist for one trial.
 
