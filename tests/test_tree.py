@@ -10,7 +10,7 @@ import pytest
 
 ROOT = Path(__file__).parents[1]
 MOST_MODULES = 40
-CROWDED = {"pgherd/kube": 41, "pgherd_instance/patroni/features": 43}
+CROWDED = {"pgherd_instance/patroni/features": 43}
 """The folders that have more modules. These counts may only fall."""
 OTHER_FOLDERS = {"support", "system", "docs", "hack"}
 

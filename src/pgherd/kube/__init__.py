@@ -7,8 +7,8 @@ Client:
 * ``connection.py``: requests; ``pool.py``: their connections, also through proxies; ``call.py``: one request;
   ``official.py``: imports from the official client
 * ``budget.py``: the rate limit; ``throttling.py``: a command's wait after a 429
-* ``kubeconfig.py``: files and contexts; ``api_server.py``: a ``cluster``; ``logins.py``, ``exec_plugin.py``,
-  ``auth_provider.py``, ``impersonation.py``: a ``user``; ``credentials.py``: loads and renews all of these
+* ``kubeconfig.py``: files and contexts; ``api_server.py``: a ``cluster``; ``logins.py``, ``auth_provider.py``,
+  ``impersonation.py``: a ``user``; ``credentials.py``: loads and renews all of these
 * ``identity.py``: requests on behalf of a console user
 * ``light_client.py``, ``plain_connection.py``, ``websocket.py``: for commands that start quickly
 * ``execute.py``: commands in a container; ``attended_command.py``: kills such a command if its caller disconnects;

@@ -23,19 +23,20 @@ from pgarchive.catalog import Found, directories_of, read_catalog
 from pgarchive.choose import Impossible, Target
 from pgarchive.control_file import ControlFile
 from pgarchive.copy import stores
-from pgarchive.errors import ArchiveError
+from pgarchive.errors import ArchiveError, Refused
 from pgarchive.holds import Hold
+from pgarchive.ownership import record
 from pgarchive.ownership.record import version_in
 from pgarchive.restore import restore
-from pgarchive.store import PATIENCE, SHORT_PATIENCE
+from pgarchive.store import PATIENCE, SHORT_PATIENCE, open_store
 from pgarchive.succession.candidates import Origin
 from pgarchive.succession.latest import find_continued
 from pgarchive.succession.namesakes import Namesakes
 from pgarchive.system import environment, progress
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
+from pgherd_instance.config.wal_environment import SOURCE_NAMESPACE, has_directory
 from pgherd_instance.generations import timelines
 from pgherd_instance.jobs.copy import basebackup, copy_progress, predecessor, space
-from pgherd_instance.jobs.copy.clone_source import latest_namesake, refuse_other_namespace
 from pgherd_instance.jobs.copy.copied_data import Copy
 from pgherd_instance.jobs.copy.recovery_source import Reading, record_successor
 from pgherd_instance.postgres import archive_copy, connection, older_server, recovery_report
@@ -247,3 +248,39 @@ def _find_source(variables: Mapping[str, str], target: Target) -> Found:
         problem = f"is {major}, but the source ran PostgreSQL {source} at {target}"
         raise ConfigurationError("spec.postgresql.version", problem, f'set it to "{source}"')
     return found
+
+
+def refuse_other_namespace(variables: Mapping[str, str]) -> None:
+    """Raise ConfigurationError if the name leads to another namespace's archive. Raises ArchiveError."""
+    namespace, above = variables.get(SOURCE_NAMESPACE), record.without_version(variables)
+    if not namespace or not has_directory(above):
+        return
+    root = open_store(above)
+    try:
+        stored = record.read(root)
+    except Refused:
+        stored = None
+    if stored is None:
+        logger.warning("%s has no recorded owner, so it may have the data of another namespace", root)
+    elif stored.owner.namespace != namespace:
+        name = next(name for name in above if name.endswith("_PREFIX"))
+        setting = "spec.clone.s3_wal_path" if name == "WALG_S3_PREFIX" else f"CLONE_{name} in spec.env"
+        problem = f"leads to the archive of {stored.owner}, in another namespace"
+        raise ConfigurationError("spec.clone.cluster", problem, f"to restore that data, set {setting} to {root}")
+
+
+def latest_namesake(variables: Mapping[str, str]) -> Mapping[str, str]:
+    """Return the archive with the latest data, if only a name selects the source. Raises ArchiveError.
+
+    It never looks in another namespace.
+    """
+    namespace = variables.get(SOURCE_NAMESPACE)
+    if not namespace or record.version_in(variables):
+        return variables
+    namesakes = Namesakes(variables)
+    try:
+        chosen = predecessor.choose(namesakes.read(namespace), namesakes.uid)
+    except Refused as error:
+        logger.warning("cannot look for archives with a uid: %s", error)
+        return variables
+    return namesakes.variables(chosen.uid) if chosen else variables

@@ -28,8 +28,7 @@ from pgherd_instance.jobs.backup.base_backups import (
     key_warning,
     settings_of,
 )
-from pgherd_instance.jobs.backup.continuity import UnarchivedWal, has_gap
-from pgherd_instance.jobs.backup.soundness import Soundness
+from pgherd_instance.jobs.backup.soundness import Soundness, UnarchivedWal, has_gap
 from pgherd_instance.jobs.copy.from_archive import Leader, too_far
 from pgherd_instance.system import supervision
 from tests.pgarchive.timelines import contents, full_backup, increment_on, time_of

@@ -10,13 +10,17 @@ import pytest
 import yaml
 
 from localkube.node.packages import MAJORS
+from pgarchive.ownership import record
 from pgarchive.store import open_store
+from pgherd_instance.config import wal_environment
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
-from pgherd_instance.jobs.copy.clone import from_archive
+from pgherd_instance.config.environment import parse
+from pgherd_instance.jobs.copy.clone import from_archive, refuse_other_namespace
 from pgherd_instance.jobs.restore import restore_in_place
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.system.errors import InstanceError
+from pgherd_instance.system.errors import ConfigurationError, InstanceError
 from pgherd_instance.system.supervision import PATRONI_YML
+from tests.pgherd_instance.environments import common
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.support.servers.postgresql_server import binaries
 from tests.support.stores.object_stores import Servers
@@ -175,3 +179,20 @@ def test_a_pod_dies_while_it_copies_the_first_data(pods: Pods) -> None:
         pod.start()
         wait(f"{pod.name} runs", lambda pod=pod: pod.is_primary() or pod.is_streaming(), source, pod)
         assert pod.sql("SELECT count(*) FROM kept") == "100000"
+
+
+def test_a_clone_of_another_namespace_needs_the_path(tmp_path: Path) -> None:
+    place = tmp_path / "spilo/acid-shop/wal"
+    place.mkdir(parents=True)
+    by_name = {"CLONE_SCOPE": "acid-shop", "CLONE_WAL_S3_BUCKET": "on-this-machine", "PGHERD_BUCKETS": str(tmp_path)}
+
+    def clone(namespace: str, **more: str) -> None:
+        environment = parse({**common("acid-copy", namespace, "10.0.0.1", "18"), **by_name, **more})
+        refuse_other_namespace(wal_environment.variables(environment, wal_environment.CLONE, "18"))
+
+    clone("staging")
+    record.claim(open_store({"WALG_FILE_PREFIX": str(place)}), record.Cluster("prod", "acid-shop"))
+    with pytest.raises(ConfigurationError, match=f"prod/acid-shop.*CLONE_WALG_FILE_PREFIX in spec.env to {place}"):
+        clone("staging")
+    clone("staging", CLONE_WALG_FILE_PREFIX=str(place))
+    clone("prod")
