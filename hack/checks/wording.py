@@ -33,7 +33,6 @@ REPLACEMENTS = {
 ALLOWED = re.compile(
     r"""mend-indexes"""  # a published command of the database pod
     r"""|["'`]nobody["'`]"""  # the Unix account
-    r"""|Cure: (?=\"|remove the annotation)"""  # conditions that version 0.1.0 wrote, and their test
 )
 
 SKIPPED = re.compile(

@@ -19,7 +19,7 @@ from itertools import pairwise
 
 from pgarchive.contents import Contents
 from pgarchive.history import TICK, Generation, History, Switch, SwitchKind
-from pgarchive.locate import EARLIEST, LATEST, UNKNOWN, Period, is_repetition
+from pgarchive.locate import EARLIEST, LATEST, UNKNOWN, is_repetition
 
 ABSENCES = "absences"
 """Directory beside the backups and the WAL of one major version."""
@@ -59,21 +59,6 @@ def complete_history(recorded: History, directories: Iterable[tuple[Contents, Co
         else:
             replay.add_absence_limit(event)
     return replay.finish()
-
-
-def history_of_windows(windows: Collection[Period]) -> History:
-    """Return the history for the recovery windows that an image of an earlier version reports in place of one.
-
-    Two major versions cover the time before a rollback that was not recorded. The higher one has the clients' writes.
-    """
-    switches: list[Switch] = []
-    for time in sorted({edge for window in windows for edge in (window.start, window.end + TICK)}):
-        covering = (window.generation for window in windows if window.start <= time <= window.end)
-        target = max(covering, key=lambda generation: generation.major, default=UNKNOWN)
-        source = switches[-1].target if switches else None
-        if target != source:
-            switches.append(Switch(source, target, time, SwitchKind.UNKNOWN))
-    return History(tuple(switches))
 
 
 def _collect_traces(directories: Iterable[tuple[Contents, Collection[str]]]) -> list[_Traces]:

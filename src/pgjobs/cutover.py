@@ -96,5 +96,3 @@ class CutoverResult(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The end of the member's WAL, after the check of a restore without a server. Newer WAL sorts later."""
     progress: str = ""
     """``true`` if the report's message describes the current step of the switch."""
-    copy_catches_up: bool = False
-    """True if this image uses the copy of a logical upgrade only once it has the last rows. 0.2.0 did not wait."""

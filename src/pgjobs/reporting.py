@@ -2,20 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 import msgspec
 
-from pgjobs import COPY, UPGRADE, Phase, Report, Request
-from pgjobs.cutover import CutoverResult
-
-_CATCHES_UP = CutoverResult(copy_catches_up=True)
-GUARANTEES: Mapping[str, msgspec.Struct] = {UPGRADE: _CATCHES_UP, COPY: _CATCHES_UP}
-"""For each kind of job, the fields by which the operator tells this release from an earlier one."""
+from pgjobs import Phase, Report, Request
 
 
 def report_of(request: Request, phase: Phase, message: str, fields: msgspec.Struct | None = None) -> Report:
-    """Return a report on the request. Its result has the ``fields`` and this release's :data:`GUARANTEES`."""
-    parts = (msgspec.to_builtins(part) for part in (fields, GUARANTEES.get(request.kind)) if part is not None)
-    result = {key: value for part in parts for key, value in part.items()}
+    """Return a report on the request, with the ``fields`` as its result."""
+    result = msgspec.to_builtins(fields) if fields is not None else {}
     return Report(id=request.id, goal=request.goal, phase=phase, message=message, result=result)

@@ -35,8 +35,7 @@ class TransferRequest(msgspec.Struct, frozen=True, kw_only=True):
     * ``logins`` are those of the applications, each as (Secret, user, password, database or empty).
     * ``address`` is the ``HOST:PORT`` at which the other server reaches this cluster.
     * ``exclude_schemas`` and ``exclude_tables`` (``SCHEMA.TABLE``) stay behind, in every database.
-    * ``accepted`` are the ids of the differences that the switch may leave. It is None if the operator is too old to
-      pass any.
+    * ``accepted`` are the ids of the differences that the switch may leave.
     * ``refusal`` is the operator's reason against the switch.
     * ``abandons`` lets the stage ``end`` finish without the other server, if that is unreachable.
 
@@ -57,7 +56,7 @@ class TransferRequest(msgspec.Struct, frozen=True, kw_only=True):
     way_back: bool = False
     exclude_schemas: tuple[str, ...] = ()
     exclude_tables: tuple[str, ...] = ()
-    accepted: tuple[str, ...] | None = None
+    accepted: tuple[str, ...] = ()
     refusal: str = ""
     abandons: bool = False
 

@@ -29,7 +29,7 @@ from pgherd.facts.poolers import LABEL, Gate, gates_of
 from pgherd.facts.secret import Secret
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS
-from pgherd.plan.poolers.settings import WRITABLE, ConfigurePooler
+from pgherd.plan.poolers.settings import ConfigurePooler
 
 logger = logging.getLogger(__name__)
 
@@ -207,10 +207,10 @@ class _Pause:
         until = await first_request
         while until is None and not gate.ready and await self._continues_after(POLL_INTERVAL):
             until = await self._close(gate, self._until_for_late_gates)
-        if until in ("", RESUME):
+        if until == RESUME:
             self._dependent.append(gate)
             await self._renew_until_end(gate)
-            await self._resume(gate, is_old_image=not until)
+            await self._ask(gate, "/resume")
         elif until is not None:
             self._deciding.append(gate)
             await self._ask(gate, "/resume" if self._ended.is_set() else "/wait")
@@ -221,11 +221,6 @@ class _Pause:
             await self._close(gate, RESUME)
         await self._ended.wait()
 
-    async def _resume(self, gate: Gate, *, is_old_image: bool) -> None:
-        """Images up to 0.2.0 resume only to a writable server. In a standby cluster, their pause must expire."""
-        must_expire = is_old_image and await _serves_standby(self._clients.http, gate)
-        await self._ask(gate, "/pause?seconds=0" if must_expire else "/resume")
-
     async def _continues_after(self, seconds: float) -> bool:
         """Sleep, but not beyond the end of the step. Return True if clients must still wait."""
         with suppress(TimeoutError):
@@ -234,13 +229,13 @@ class _Pause:
         return not self._ended.is_set() and self._now() < self._deadline
 
     async def _close(self, gate: Gate, until: str) -> str | None:
-        """Return the condition that ends the pause: empty from images up to 0.2.0, and None if there is no pause."""
+        """Return the condition that ends the pause; None if there is no pause."""
         seconds = min(self._seconds, max(1, round(self._deadline - self._now())))
         answer = await self._ask(gate, f"/pause?{urlencode({'seconds': seconds, 'until': until})}")
         outcome, _, condition = answer.partition(" until ")
         if outcome == "busy":
             logger.info("%s: clients of Pod/%s still have server connections", self._poolers.cluster, gate.pod)
-        return condition if outcome else None
+        return (condition or RESUME) if outcome else None
 
     async def _ask(self, gate: Gate, path: str) -> str:
         """Return the gate's answer; empty if the pod has no gate or cannot pause."""
@@ -258,15 +253,6 @@ async def _has_ended(change: Replacement) -> bool:
         return change.has_ended is not None and await change.has_ended()
     except PgherdError:
         return False
-
-
-async def _serves_standby(http: aiohttp.ClientSession, gate: Gate) -> bool:
-    try:
-        async with http.get(f"{gate.url}/settings", timeout=aiohttp.ClientTimeout(total=10.0)) as answer:
-            settings = await answer.json(content_type=None)
-    except (aiohttp.ClientError, TimeoutError, ValueError):
-        return False
-    return isinstance(settings, dict) and settings.get(WRITABLE) == "false"
 
 
 async def configure(http: aiohttp.ClientSession, poolers: PoolerPods | None, step: ConfigurePooler) -> None:

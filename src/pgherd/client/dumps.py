@@ -20,10 +20,7 @@ SILENCE = 120.0
 
 async def begin_dump(pod: Conversation, arguments: DumpArguments) -> DumpNotes:
     """Ask for the dump, which :func:`dump` then reads. Raises PgherdError."""
-    notes = msgspec.convert(await _begin(pod, pgjobs.Request.of(pgjobs.DUMP, arguments)) or {}, DumpNotes)
-    if arguments.owners and not notes.has_owners:
-        raise PgherdError("--owners: the members' image lacks this option. To fix: use pgherd's image of this release")
-    return notes
+    return msgspec.convert(await _begin(pod, pgjobs.Request.of(pgjobs.DUMP, arguments)) or {}, DumpNotes)
 
 
 async def dump(pod: Conversation) -> AsyncIterator[bytes]:

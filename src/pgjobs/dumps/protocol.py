@@ -44,7 +44,7 @@ class DumpArguments(Struct, frozen=True, kw_only=True):
 
 
 class DumpNotes(Struct, frozen=True, kw_only=True):
-    """The first answer of ``dump``: what it lacks, and what ``pgherd load`` cannot do. Release 0.3.0 sends none."""
+    """The first answer of ``dump``: what it lacks, and what ``pgherd load`` cannot do."""
 
     extensions: tuple[str, ...] = ()
     """Those that must exist in the target."""
@@ -52,7 +52,6 @@ class DumpNotes(Struct, frozen=True, kw_only=True):
     """The SQL with which a superuser creates them there."""
     for_superuser: tuple[str, ...] = ()
     """The content that only a superuser can load."""
-    has_owners: bool = False
     omitted: tuple[str, ...] = ()
     """The kinds of objects that the database has, and the dump lacks."""
     skipped: tuple[str, ...] = ()

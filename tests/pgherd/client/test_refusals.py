@@ -17,7 +17,6 @@ HARMLESS = {
     "client/views/preview.py:_others_first": "it takes the operator's reason from the status",
     "client/views/cluster_checks.py": "the result of the check says so",
     "client/cluster_pair.py:password_warnings": "its warning says that the passwords were not compared",
-    "client/operations/preconditions.py:are_checked": "it only cleans up",
     "client/recovery/archive_pod.py": "it only cleans up",
     "client/tenant_secrets.py:tenant_hint": "it prints the command that names the Secret instead",
     "ui/changes.py:follow": "the list of clusters says which namespaces it shows",

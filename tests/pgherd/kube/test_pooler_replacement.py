@@ -23,6 +23,7 @@ from pgherd.kube.resources import CONFIG_MAPS
 from pgherd.plan.operations.steps import NameData
 from tests.support.host.addresses import free_address
 from tests.support.host.polling import eventually, until
+from tests.support.host.releases import VERSION_0_4
 from tests.support.servers.pooler_pod import PASSWORD, SETUP, pooler_pod
 from tests.support.servers.postgresql_server import SUPERUSER_PASSWORD, Server, running_server
 from tests.support.servers.server_control import pg_ctl
@@ -31,7 +32,6 @@ pytestmark = [pytest.mark.system, pytest.mark.xdist_group("pooler-replacement")]
 
 LOGIN = {"user": "postgres", "password": SUPERUSER_PASSWORD.reveal(), "autocommit": True}
 IDENTIFIER = "SELECT system_identifier::text FROM pg_control_system()"
-RELEASED = "2654055f"
 CLUSTER = Key("default", "acid-shop")
 BEFORE_THE_LIMIT = LONG / 2
 
@@ -136,7 +136,7 @@ async def begin_rollback(clients, poolers, data):
 
 @pytest.mark.long
 async def test_clients_wait_for_a_server_that_is_slow_to_stop(clients, current, previous):
-    with poolers_of(current, "", RELEASED) as poolers:
+    with poolers_of(current, "", VERSION_0_4) as poolers:
         with current.serving():
             operator = await begin_rollback(clients, poolers, previous)
             queries = ask_through(poolers)
@@ -186,7 +186,7 @@ async def test_a_repeated_or_failed_step_leaves_no_pause(clients, current, previ
 async def test_the_pause_of_a_standby_cluster_ends_with_its_step(clients):
     with stopped_server(free_address()) as standby:
         standby.server.log.with_name("data").joinpath("standby.signal").touch()
-        with standby.serving(), poolers_of(standby, "", RELEASED, writable="false") as poolers:
+        with standby.serving(), poolers_of(standby, "", VERSION_0_4, writable="false") as poolers:
             async with asyncio.timeout(BEFORE_THE_LIMIT), clients_wait(clients, poolers, LONG):
                 queries = ask_through(poolers)
                 assert await answers(queries, 0.5) == []

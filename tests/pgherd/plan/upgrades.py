@@ -37,10 +37,9 @@ def begun(*names: str, since: str = "11:59:50") -> dict[str, Any]:
     return {"phase": "Running", "startTime": f"2026-03-02T{since}Z", "steps": made}
 
 
-def says(member: One, phase: str, message: str, asked: str = NAME, *, is_old: bool = False, **changes: Any) -> One:
-    """The member with a report. ``is_old`` means an image whose copies do not catch up."""
-    result = {} if is_old else {"copy_catches_up": True}
-    report = {"operation": asked, "phase": phase, "message": message, "result": result}
+def says(member: One, phase: str, message: str, asked: str = NAME, **changes: Any) -> One:
+    """The member with a report."""
+    report = {"operation": asked, "phase": phase, "message": message}
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report)}, **changes)
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from typing import Any
 
 import msgspec
 import pytest
@@ -12,16 +13,14 @@ from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.ui.fleet import Row, by_team, matters, row, search
 from pgjobs.keys import CLONE_UNTIL
 
+Condition = tuple[Any, ...]
+"""Status, reason, message, and optionally the details."""
+STUCK = {"stuck": True}
 
-def cluster(
-    name: str, team: str = "acid", version: str = "17", **conditions: tuple[str, str, str]
-) -> PostgresqlResource:
-    """``conditions``: type → status, reason, message."""
-    status = {
-        "conditions": [
-            {"type": kind, "status": it[0], "reason": it[1], "message": it[2]} for kind, it in conditions.items()
-        ]
-    }
+
+def cluster(name: str, team: str = "acid", version: str = "17", **conditions: Condition) -> PostgresqlResource:
+    keys = ("status", "reason", "message", "details")
+    status = {"conditions": [{"type": kind, **dict(zip(keys, it, strict=False))} for kind, it in conditions.items()]}
     spec = {"teamId": team, "numberOfInstances": 2, "postgresql": {"version": version}, "volume": {"size": "1Gi"}}
     return PostgresqlResource(
         metadata=Metadata(name=name, namespace="prod"),
@@ -30,11 +29,11 @@ def cluster(
     )
 
 
-HEALTHY: dict[str, tuple[str, str, str]] = {
+HEALTHY: dict[str, Condition] = {
     "Ready": ("True", "PrimaryUp", "x-0 takes writes"),
     "Degraded": ("False", "AsWanted", ""),
 }
-LOST = ("False", "NoPrimary", "no member accepts writes")
+LOST = ("False", "NoPrimary", "no member accepts writes", {"withoutCause": True})
 ROWS = [
     row(cluster("fine", **HEALTHY)),
     row(cluster("old", team="payments", version="14", **HEALTHY)),
@@ -89,7 +88,7 @@ def test_the_fleet_is_grouped_by_team() -> None:
     assert {team: len(rows) for team, rows in by_team(ROWS).items()} == {"acid": 7, "payments": 1}
 
 
-HELD = "PostgreSQL 17 → 18 is held back: an upgrade failed. Cure: remove the annotation"
+HELD = "PostgreSQL 17 → 18 is held back: an upgrade failed. To fix: remove the annotation"
 WINDOW = "recreate Pod/x-0 is held back: the next maintenance window opens on Sun 2026-12-27 at 02:00 UTC"
 
 
@@ -98,17 +97,20 @@ WINDOW = "recreate Pod/x-0 is held back: the next maintenance window opens on Su
     [
         ({"Ready": ("False", "Hibernated", "the cluster sleeps")}, ("hibernated", False)),
         ({"Ready": ("False", "NoInstances", "spec.numberOfInstances is 0")}, ("hibernated", False)),
-        ({"Progressing": ("True", "Blocked", HELD)}, ("degraded", True)),
+        ({"Progressing": ("True", "Blocked", HELD, STUCK)}, ("degraded", True)),
         ({"Progressing": ("True", "Blocked", WINDOW)}, ("changing", False)),
         ({"DiskSpace": ("False", "Filling", "x-0 has used over 80 % of its volume")}, ("degraded", True)),
         ({"BackupProved": ("False", "NotProved", "the newest base backup is not proved")}, ("degraded", True)),
         ({"Dumped": ("False", "DumpFailed", "that of 01:00 failed")}, ("degraded", True)),
         ({"Dumped": ("False", "NoDump", "the first logical backup is not finished")}, ("healthy", False)),
-        ({"Ready": ("False", "NoPrimary", "PostgreSQL does not start: no such library")}, ("failed", True)),
-        ({"Degraded": ("True", "MembersUnhealthy", "x-1 (PostgreSQL does not start: full)")}, ("degraded", True)),
+        ({"Ready": ("False", "NoPrimary", "PostgreSQL does not start: no such library", STUCK)}, ("failed", True)),
+        (
+            {"Degraded": ("True", "MembersUnhealthy", "x-1 (PostgreSQL does not start: full)", STUCK)},
+            ("degraded", True),
+        ),
     ],
 )
-def test_health_and_who_has_to_act(condition: dict[str, tuple[str, str, str]], expected: tuple[str, bool]) -> None:
+def test_health_and_who_has_to_act(condition: dict[str, Condition], expected: tuple[str, bool]) -> None:
     found = row(cluster("x", **{**HEALTHY, **condition}))
     assert (found.health.label, found.needs_attention) == expected
 
@@ -121,7 +123,7 @@ def test_health_and_who_has_to_act(condition: dict[str, tuple[str, str, str]], e
     ],
 )
 def test_a_new_cluster_that_cannot_start_needs_action(why: str) -> None:
-    found = row(cluster("x", Ready=("False", "NoPrimary", why), Progressing=("True", "Creating", "")))
+    found = row(cluster("x", Ready=("False", "NoPrimary", why, STUCK), Progressing=("True", "Creating", "")))
     assert (found.health.label, found.needs_attention) == ("degraded", True)
 
 

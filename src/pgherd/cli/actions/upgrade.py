@@ -22,13 +22,13 @@ from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.polling import until
 from pgherd.cli.psql import primary
 from pgherd.client.manifests.edit import ManifestEdit
-from pgherd.client.operations import preconditions, requests
+from pgherd.client.operations import requests
 from pgherd.client.queries import rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Scenario
-from pgherd.errors import PgherdError, UnknownJob
+from pgherd.errors import PgherdError
 from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.reports.upgrades import PreviousData, read_previous_data
 from pgherd.fields.copies import EMPTY_UNLOGGED
@@ -38,7 +38,7 @@ from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS, POSTGRESQLS
 from pgherd.plan.operations.version import upgrade_name
 from pgjobs import PREVIEW_ROLLBACK, Request
-from pgjobs.cutover import ANY_CHANGES, RollbackPreview, changes_id
+from pgjobs.cutover import RollbackPreview, changes_id
 from pgjobs.keys import LOGICAL_UPGRADE, UPGRADE_FAILED_AT
 
 TAKEN_UP_WITHIN = 60.0
@@ -214,7 +214,7 @@ async def roll_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bo
         else:
             undone = await _tell_differences(session, members.leader.name)
             promised |= LOSSLESS | ({"undo": undone} if undone else {})
-            consequence = "" if dry_run else await _promise_no_loss(session, name)
+            consequence = "" if dry_run else "No rows are lost; writes pause for a few seconds."
             if undone and not dry_run:
                 consequence = f"The changes of the schema are undone. {consequence}"
     request = OperationRequest("Revert", yes=yes, dry_run=dry_run, preconditions=promised, consequence=consequence)
@@ -228,11 +228,8 @@ async def _tell_differences(session: Session, leader: str) -> str:
         answer = await submit(session.kube, pod, request, timeout=PREVIEWED_WITHIN, reads=True)
     except PgherdError as error:
         output.note(f"cannot compare the schemas: {error}", style="yellow")
-        if not isinstance(error, UnknownJob):
-            output.say(f"The rollback fails if the schema has changed. {REFRESHES}")
-            return ""
-        output.say("The rollback undoes all changes of the schema, and all refreshes of materialized views.")
-        return ANY_CHANGES
+        output.say(f"The rollback fails if the schema has changed. {REFRESHES}")
+        return ""
     preview = msgspec.convert(answer, RollbackPreview)
     undone = changes_id(preview.changes) if preview.changes else ""
     for heading, lines in (
@@ -247,19 +244,6 @@ async def _tell_differences(session: Session, leader: str) -> str:
     if undone:
         output.say("A migration tool keeps its rows, so it still lists undone migrations as applied.")
     return undone
-
-
-async def _promise_no_loss(session: Session, name: str) -> str:
-    """Return the end of the question. If the operator would not keep the promise, warn instead."""
-    if await preconditions.are_checked(session, name, "Revert", LOSSLESS):
-        return "No rows are lost; writes pause for a few seconds."
-    output.note(
-        "The previous version receives every write now. If a failover or a schema change ends that before the rollback "
-        "begins, later writes are lost. The operator cannot rule this out, because it does not answer, "
-        "or because it or its CRD is older than this command.",
-        style="yellow",
-    )
-    return "Writes pause for a few seconds."
 
 
 def _tell_unknown_loss(name: str, previous: PreviousData | None) -> None:

@@ -12,7 +12,7 @@ from pgjobs.differences import Difference, unaccepted
 def print_reported(state: State, then: str = "") -> bool:
     """Print those of the worker's report. ``then`` follows the accepting flags. Return True if any is not accepted."""
     found = state.reported.differences
-    accepted = state.request.accepted or ()
+    accepted = state.request.accepted
     blocking = print_all(found, accepted, f"{state.command} {{}} {then}".strip())
     if (more := state.reported.unaccepted - len(blocking)) > 0:
         output.say(f"{more} more differences need acceptance. They are listed once these are fixed or accepted.")

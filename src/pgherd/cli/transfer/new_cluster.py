@@ -102,7 +102,7 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     output.say(f"{name} does not exist, so the import creates it:")
     sys.stdout.write(dump(manifest))
     if options.mode == "check":
-        differences.print_all(source.result.differences or (), request.accepted or (), "add {} to the command")
+        differences.print_all(source.result.differences or (), request.accepted, "add {} to the command")
         output.say("no obstacles at the source; its extensions and locales are checked when the cluster exists")
         return None
     question = f"Create {session.namespace}/{name} on {session.server}, and start the import?"

@@ -62,7 +62,7 @@ async def check(
     obstacles = [*result.obstacles, *found.obstacles]
     require_no_obstacles(state.name, options, obstacles, [note for note in notes if note not in said])
     if options.mode == "check":
-        differences.print_all(result.differences or (), request.accepted or (), "add {} to the command")
+        differences.print_all(result.differences or (), request.accepted, "add {} to the command")
     return Checked(dict(result.logins), found.secrets)
 
 

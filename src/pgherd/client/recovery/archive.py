@@ -16,8 +16,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from pgarchive.history import Generation, History
-from pgarchive.locate import Period, locate
-from pgarchive.unrecorded import history_of_windows
+from pgarchive.locate import locate
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.client.objects import conditions_of
 from pgherd.client.queries import rows
@@ -87,14 +86,9 @@ class ArchiveContent:
 
 def locate_archive(current: ArchiveContent, timestamp: datetime) -> ArchiveContent:
     """Return the archive of the major version that ran at that time, or ``current`` if no other one did."""
-    history = current.history or history_of_windows(
-        [
-            Period(Generation(str(content.major), content.major), window.start, window.end)
-            for content in (current, *current.others)
-            for window in content.windows or ()
-        ]
-    )
-    located = locate(history, timestamp)
+    if current.history is None:
+        return current
+    located = locate(current.history, timestamp)
     major = located.major if isinstance(located, Generation) else current.major
     return next((content for content in current.others if content.major == major), current)
 
@@ -167,7 +161,7 @@ async def _of_unhealthy(session: Session, pod: str) -> ArchiveContent:
     except Forbidden:
         raise
     except PgherdError as error:
-        # Spilo or an earlier image, which may not have written its files yet.
+        # Spilo, which may not have written its files yet.
         raise NoAnswer(str(error)) from None
 
 

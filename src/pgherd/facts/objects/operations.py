@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from datetime import datetime, timedelta
 
 from pgherd.facts.objects.view import Part, View
@@ -75,11 +74,8 @@ class PostgresOperation(View, frozen=True, kw_only=True):
     @property
     def is_of_pgherd(self) -> bool:
         """True if the operator or a command has created it, and no tool has applied a copy of it since."""
-        annotations, spec = self.metadata.annotations, self.spec
-        # Commands of 0.3.0 set no annotation.
-        name = re.escape(f"{spec.cluster}-{spec.action.lower()}-") + "[0-9a-f]{6}"
-        is_of_earlier_command = bool(spec.manifest_uid and re.fullmatch(name, self.metadata.name))
-        return (CREATED_BY in annotations or is_of_earlier_command) and LAST_APPLIED not in annotations
+        annotations = self.metadata.annotations
+        return CREATED_BY in annotations and LAST_APPLIED not in annotations
 
     @property
     def is_of_operator(self) -> bool:

@@ -4,8 +4,7 @@ The pods prepare it without affecting clients (``pgherd_instance.jobs.logical_up
 logically to the new version, and each replica's pod creates a standby of it. The operator triggers the cutover: it
 waits for a maintenance window and pauses the pooler.
 
-Invariant: the cutover begins only if each replica has reported that its copy will fetch the last rows. With an image of
-0.2.0 or earlier, Patroni can promote a copy that lacks them.
+Invariant: the cutover begins only if each replica has a copy of the new version, which then fetches the last rows.
 """
 
 from __future__ import annotations
@@ -19,31 +18,16 @@ from pgherd.facts.reports.jobs import job_report
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.explain.diagnosis import state
 from pgherd.plan.operations import evidence
-from pgherd.plan.operations.pod_job import is_logical, is_silent, job_id, step_in
+from pgherd.plan.operations.pod_job import is_silent, job_id, step_in
 from pgherd.plan.operations.progress import Progress, failed, running
 from pgherd.plan.operations.steps import CopyBeside, TakeOver
 from pgherd.plan.operations.switch import Switch, commit, go_ahead
 from pgherd.plan.windows import held_until_window
 from pgjobs import COPY, Goal, Report, Request
 from pgjobs import Phase as JobPhase
-from pgjobs.cutover import CutoverArguments, CutoverResult
+from pgjobs.cutover import CutoverArguments
 
 COPIES = "replicas get the new version"
-COPIES_CATCH_UP = {"copies": "catch up"}
-"""Recorded in the step of the cutover. Earlier operators did not check this."""
-
-
-def image_refusal(cluster: Cluster, member: str, report: Report) -> str:
-    """Return why the member's image cannot be trusted with a logical upgrade, or an empty string."""
-    if len(cluster.observed.instances) == 1 or report.result_as(CutoverResult).copy_catches_up:
-        return ""
-    risk = f"with the image of {member}, a logical upgrade with replicas can lose the last commits"
-    return f"{risk}. To fix: update the database image to pgherd 0.3.0 or later, or upgrade in place"
-
-
-def may_have_lost_rows(operation: PostgresOperation, switching: OperationStep | None) -> bool:
-    """True if a replica that leads after the cutover may have been promoted without the last rows."""
-    return is_logical(operation) and (switching is None or switching.before != COPIES_CATCH_UP)
 
 
 def take_over(switch: Switch, message: str, step: OperationStep) -> Progress:
@@ -58,9 +42,6 @@ def take_over(switch: Switch, message: str, step: OperationStep) -> Progress:
         return failed(f"a replica cannot get the new version: {failure.message}")
     if waiting := [(one, report) for one, report in reports if not _has_copy(one, report)]:
         return _await_copies(cluster, operation, waiting)
-    for member, report in reports:
-        if report is not None and (refusal := image_refusal(cluster, member.name, report)):
-            return failed(refusal)
     if held := held_until_window(cluster, "upgrade", "the change of the version"):
         proof = evidence.of_job(cluster, switch.member, switch.report)
         return replace(running(f"{message}; {held.because}"), evidence=proof)

@@ -91,9 +91,7 @@ def _switch(cluster: Cluster, operation: PostgresOperation) -> Switch | None:
         return None
     report = report_on(cluster, operation, begun)
     is_done = report is not None and report.phase is JobPhase.DONE
-    # 0.3.0 has not recorded the identifier, and a pod of an earlier version loses its report when it is replaced.
-    has_swapped = report is None and operation.stage is not StageName.PREPARING and kept_already(cluster, "restore")
-    is_committed = is_replaced(cluster, begun) or is_done or ("replaces" not in begun.before and bool(has_swapped))
+    is_committed = is_replaced(cluster, begun) or is_done
 
     def is_new(member: Instance) -> bool:
         return is_committed and (is_done or identifier_of(member) != begun.before.get("replaces"))
@@ -180,7 +178,6 @@ def _find_member(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if not told or len(told) < len(asked):
         beats = [one.at for one in asked.values() if one and not (one.phase.is_final or is_silent(cluster, one))]
         if search.age(cluster.now) > ANSWERS_WITHIN and not any(beats):
-            # A member with an older image does not understand the request, and would not keep its data either.
             silent = ", ".join(name for name in asked if name not in told) or "no member"
             return failed(_suggest_clone(cluster, operation, f"{silent} does not answer"))
         again = (

@@ -90,7 +90,7 @@ def _stage(cluster: Cluster, operation: PostgresOperation, progress: Progress, n
 
 
 def _preconditions(operation: PostgresOperation) -> dict[str, list[str]]:
-    """Tell the command which preconditions are checked. An older CRD drops this field, so it never causes a write."""
+    """List the preconditions that are checked. This field never causes a write."""
     names = [name for name in operation.kind.preconditions if name in operation.spec.arguments]
     return {"preconditions": names} if names else {}
 

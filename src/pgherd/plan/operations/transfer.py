@@ -98,7 +98,7 @@ def request_of(action: str, identifier: str, section: Transfer | None, operation
         lists = section.model_dump(include={"exclude_schemas", "exclude_tables", "accepted"})
         request |= {key: names for key, names in lists.items() if names}
     token = _digest(json.dumps([request, operation_uid], sort_keys=True))[:16]
-    return msgspec.convert({"accepted": [], **request, "id": identifier, "token": token}, TransferRequest)
+    return msgspec.convert({**request, "id": identifier, "token": token}, TransferRequest)
 
 
 def current_request(
@@ -230,7 +230,7 @@ def _message(report: Report, request: TransferRequest) -> str:
             if name not in moved:
                 fix = f"finish this {direction}, then start another"
                 sentences.append(f"Database {name} is not moved, because it was added after the switch. To fix: {fix}")
-    elif open_ := unaccepted(result.differences, request.accepted or ()):
+    elif open_ := unaccepted(result.differences, request.accepted):
         named = [f"{one.id} ({one.object}: {one.what})" for one in open_[:NAMED]]
         if more := max(result.unaccepted, len(open_)) - len(named):
             named.append(f"and {more} more")

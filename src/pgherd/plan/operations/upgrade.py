@@ -28,7 +28,7 @@ from pgherd.plan.annotate import annotate_cluster
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.extensions import lacking_members
 from pgherd.plan.explain.upkeep import UPDATE
-from pgherd.plan.operations.cutover import COPIES_CATCH_UP, image_refusal, may_have_lost_rows, take_over
+from pgherd.plan.operations.cutover import take_over
 from pgherd.plan.operations.pod_job import is_logical, job_id, only_checks, step_in
 from pgherd.plan.operations.previous_data import delete_previous_data, kept_already, rollback_hint
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
@@ -115,8 +115,7 @@ def _upgrade(cluster: Cluster, operation: PostgresOperation) -> Progress:
             message = switch.report.message if switch.report is not None else f"PostgreSQL {target} takes over"
             return continue_switch(switch, message, *go_ahead(switch, target))
         case _:
-            state = f"PostgreSQL {target} is running"
-            return _doubt_rows(switch, state) or await_members(switch, state, partial(_conclude, switch))
+            return await_members(switch, f"PostgreSQL {target} is running", partial(_conclude, switch))
 
 
 def _switch(cluster: Cluster, operation: PostgresOperation, begun: OperationStep) -> Switch:
@@ -143,14 +142,12 @@ def _prepare(switch: Switch) -> Progress:
     if (waiting := await_preparation(switch, start, CHECKING)) is not None:
         return waiting
     assert report is not None
-    if is_logical(operation) and (refusal := image_refusal(cluster, switch.name, report)):
-        return failed(refusal)
     if only_checks(operation):
         return succeeded(report.message)
     if not cluster.context.server_version:
         return running(f"{report.message}; {NO_VERSION}")
     if is_logical(operation):
-        return take_over(switch, report.message, OperationStep(name=UPGRADE, before=COPIES_CATCH_UP))
+        return take_over(switch, report.message, OperationStep(name=UPGRADE))
     target = operation.spec.arguments["to"]
     message = f"all checks passed; PostgreSQL {target} takes over"
     return commit(message, OperationStep(name=UPGRADE), *go_ahead(switch, target))
@@ -242,16 +239,3 @@ def _conclude(switch: Switch, missing: str) -> Progress:
     now = format_time(cluster.now)
     mark = annotate_cluster(cluster.observed, {UPGRADE_SUCCEEDED_AT: now}, f"upgraded to PostgreSQL {target}")
     return succeeded("; ".join(filter(None, (message, missing, rollback_hint(cluster)))), mark)
-
-
-def _doubt_rows(switch: Switch, state: str) -> Progress | None:
-    """Fail if a replica may lead without the last rows. Only the user can delete the previous data then."""
-    cluster, operation, primary = switch.cluster, switch.operation, switch.new_primary
-    has_other_primary = primary is not None and primary.name != switch.name and switch.phase is not JobPhase.DONE
-    if not has_other_primary or not may_have_lost_rows(operation, operation.step(UPGRADE)):
-        return None
-    event = f"{state}, but {switch.name} lost the lead"
-    risk = "the commits of the seconds before the switch may be missing"
-    advice = f"Compare the data before you run pgherd upgrade {cluster.observed.key.name} --confirm"
-    mark = annotate_cluster(cluster.observed, {UPGRADE_SUCCEEDED_AT: None}, risk)
-    return Progress(Phase.FAILED, f"{event}, so {risk}. {advice}", act=(mark,), harmless=True)

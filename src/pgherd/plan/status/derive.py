@@ -16,7 +16,7 @@ import msgspec
 from pgherd.api.conditions import ClusterStatus, ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.types import END_OF_LIFE_VERSIONS
-from pgherd.conditions.details import DETAILS, Details, has_details
+from pgherd.conditions.details import DETAILS, Details
 from pgherd.errors import ManifestError, Misnamed
 from pgherd.facts.admission import is_held
 from pgherd.facts.instances import Instance
@@ -164,15 +164,9 @@ def _selector(observed: Observed) -> str:
 
 def same(status: Mapping[str, Any], previous: Mapping[str, Any]) -> bool:
     """True if two statuses are equal in the fields that pgherd manages."""
-    # An older CRD drops the volumes and the details, which must not cause a write in every pass.
+    # An older CRD drops the volumes, which must not cause a write in every pass.
     keys = (*_MANAGED, DATA_VOLUMES) if DATA_VOLUMES in status and DATA_VOLUMES in previous else _MANAGED
-    if has_details(status.get("conditions") or ()) != has_details(previous.get("conditions") or ()):
-        status, previous = _without_details(status), _without_details(previous)
     return all(status.get(key) == previous.get(key) for key in keys)
-
-
-def _without_details(status: Mapping[str, Any]) -> Mapping[str, Any]:
-    return {**status, "conditions": [{**one, DETAILS: None} for one in status.get("conditions") or ()]}
 
 
 def _condition(verdict: DerivedCondition, facts: StatusFacts, now: str) -> dict[str, Any]:

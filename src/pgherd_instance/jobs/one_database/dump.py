@@ -116,7 +116,7 @@ def _descendants(server: Server, arguments: DumpArguments, definitions: bytes) -
     parents = [int(oid) for oid in _DUMPED_TABLE.findall(definitions)]
     with server.session(arguments.database, "dump") as session:
         found = session.execute(_DESCENDANTS, [parents]).fetchall()
-        notes = load_obstacles.of_tables(session, arguments, [*parents, *(oid for oid, *_ in found)])
+        notes = load_obstacles.of_tables(session, [*parents, *(oid for oid, *_ in found)])
     return notes, [".".join(map(identifier, names)) for _, *names in found]
 
 

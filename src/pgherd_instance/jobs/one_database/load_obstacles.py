@@ -92,13 +92,12 @@ def of_database(
         extensions=missing,
         preparation=preparation,
         for_superuser=for_superuser,
-        has_owners=arguments.owners,
         omitted=tuple(names(_OMITTED)),
         skipped=tuple(names(_SKIPPED)),
     )
 
 
-def of_tables(session: Connection, arguments: DumpArguments, tables: Collection[int]) -> DumpNotes:
+def of_tables(session: Connection, tables: Collection[int]) -> DumpNotes:
     """Return the notes on a dump of these tables, such as the chunks of a hypertable."""
     found = session.execute(_WITH_TABLES.encode(), {"tables": list(tables)})
-    return DumpNotes(for_superuser=tuple(data_of(name) for (name,) in found), has_owners=arguments.owners)
+    return DumpNotes(for_superuser=tuple(data_of(name) for (name,) in found))

@@ -137,7 +137,12 @@ def test_the_nearest_time_can_be_restored_and_may_be_of_another_version(hour: in
 @pytest.mark.parametrize(("backups", "current"), [([{"serverVersion": 170011}], "17"), ([], "its current version")])
 def test_a_time_of_another_version_is_refused_in_place_even_before_the_first_backup(backups, current) -> None:
     other = ArchiveContent([{"serverVersion": 180006}], [Window(TARGET_TIME, TARGET_TIME + timedelta(hours=1))])
-    content = ArchiveContent(backups, (), others=[other])
+    old, new = Generation("1", 17), Generation("2", 18)
+    upgraded = History.begin(old, TARGET_TIME - timedelta(days=1)).after(
+        SwitchKind.LOGICAL, old, new, TARGET_TIME - timedelta(minutes=1)
+    )
+    history = upgraded.after(SwitchKind.ROLLBACK, new, old, TARGET_TIME + timedelta(hours=1))
+    content = ArchiveContent(backups, (), others=[other], history=history)
     with pytest.raises(PgherdError, match=f"ran PostgreSQL 18, not {current}. To fix: .* without --in-place"):
         require_current_version(content, "acid-shop", TARGET_TIME)
     require_current_version(content, "acid-shop", TARGET_TIME - timedelta(hours=1))
@@ -212,8 +217,7 @@ def test_the_newer_version_has_the_time_between_an_upgrade_and_its_rollback() ->
         return ArchiveContent([{"serverVersion": major * 10000}], [window], others=others)
 
     current = archive(17, 3, 12, archive(18, 6, 9), archive(16, 1, 2))
-    majors = {hour: locate_archive(current, TARGET_TIME.replace(hour=hour)).major for hour in (0, 1, 4, 7, 11, 13)}
-    assert majors == {0: 17, 1: 16, 4: 17, 7: 18, 11: 17, 13: 17}
+    assert locate_archive(current, TARGET_TIME.replace(hour=7)) is current, "only a history names another version"
     old, new = Generation("1", 17), Generation("2", 18)
     upgraded = History().after(SwitchKind.LOGICAL, old, new, TARGET_TIME.replace(hour=5))
     reported = replace(current, history=upgraded.after(SwitchKind.ROLLBACK, new, old, TARGET_TIME.replace(hour=7)))

@@ -14,10 +14,6 @@ from tests.support.kube.operation_objects import operation
 
 CONCERNS = ("operations", "cancellations")
 WITHDRAWN = "cancelled: spec.postgresql.version no longer requests this version"
-OLD_IMAGE = (
-    "with the image of {}, a logical upgrade with replicas can lose the last commits. "
-    "To fix: update the database image to pgherd 0.3.0 or later, or upgrade in place"
-)
 
 
 def logical(members: list[One], status: Mapping[str, Any] | None = None, **around: Any) -> list[str]:
@@ -93,11 +89,6 @@ def test_a_logical_upgrade_outlasts_a_pass_in_which_no_server_answers() -> None:
         ),
         ([says(REPLICA, "ready", "it follows"), LEADER], f"{ZERO} is no longer the leader; nothing has changed"),
         ([REPLICA, LEADER], f"{ZERO} is no longer the leader; nothing has changed"),
-        ([says(LEADER, "ready", "it follows", is_old=True), REPLICA], OLD_IMAGE.format(ZERO)),
-        (
-            [says(LEADER, "ready", "it follows"), says(REPLICA, "ready", "it streams", f"{NAME}:copy", is_old=True)],
-            OLD_IMAGE.format(ONE),
-        ),
     ],
 )
 def test_no_upgrade_in_place_replaces_a_logical_upgrade(members: list[One], reason: str) -> None:
@@ -108,25 +99,10 @@ def test_no_upgrade_in_place_replaces_a_logical_upgrade(members: list[One], reas
     assert len(cancelled) == sum('"ready"' in "".join(member.annotations.values()) for member in members)
 
 
-def test_the_check_refuses_an_old_image_only_if_there_are_replicas() -> None:
-    request = operation("Upgrade", NAME, status=begun("check"), strategy="logical", to="18", check="true")
-    passed = says(LEADER, "done", "all checks passed", is_old=True)
-    assert logical([passed, REPLICA], extra=[request]) == [write("Failed", OLD_IMAGE.format(ZERO))]
-    assert logical([passed], extra=[request]) == [write("Succeeded", "all checks passed")]
-
-
 @pytest.mark.parametrize("has_report", [True, False])
-def test_the_previous_data_does_not_expire_if_an_old_copy_may_have_been_promoted(has_report: bool) -> None:
+def test_it_succeeds_if_a_replica_leads_after_the_switch(has_report: bool) -> None:
     former = says(REPLICA, "run", "it starts", version="18") if has_report else REPLICA.but(version="18")
     members, status = [former, LEADER.but(version="18")], begun("check", "upgrade the primary", "members follow")
-    risk = "the commits of the seconds before the switch may be missing"
-    cleared, written = logical(members, status)
-    assert cleared == f"clear last-major-upgrade-success on postgresql/acid-demo ({risk})"
-    assert "Failed" in written
-    assert f"{ZERO} lost the lead, so {risk}" in written
-    assert logical([former.but(state="stopped"), members[1]], status) == [cleared, written]
-
-    status["steps"][1]["before"] = {"copies": "catch up"}
     noted, written = logical(members, status)
     assert noted.startswith("note last-major-upgrade-success")
     assert "Succeeded" in written

@@ -13,7 +13,7 @@ from pgherd.plan.explain.stranded import describe_emptiness, describe_stranded
 from pgherd.plan.planner import plan_cluster
 from pgjobs.keys import ELECTION_REPORT
 from pgjobs.right_to_lead import Report
-from tests.pgherd.plan.worlds import LEADER, REPLICA, One, lines, make_cluster, observed, seeing
+from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, One, lines, make_cluster, observed, seeing
 from tests.support.kube.operation_objects import operation
 
 ZERO, ONE = "acid-demo-0", "acid-demo-1"
@@ -74,12 +74,14 @@ def test_a_restore_that_has_switched_is_not_repeated() -> None:
     plan = told([LEADER, REPLICA], begun("Restore", PREPARE, EXCHANGE, replaces=OLD))
     assert "Succeeded" in plan
     assert "restore the data" not in plan
+    plan = told([LEADER, CRASHING], begun("Restore", PREPARE, EXCHANGE, replaces=OLD))
+    assert f"(restored to latest; {ONE} cannot rejoin" in plan
 
 
 @pytest.mark.parametrize(
     "first",
     [
-        begun("Restore", PREPARE, EXCHANGE),
+        begun("Restore", PREPARE, EXCHANGE, replaces=OLD),
         begun("Revert", "the former data lead", version="18", identifier=NEW),
     ],
 )

@@ -159,14 +159,6 @@ def test_progress_is_read_from_the_pods(members: list[One], status: Mapping[str,
     assert f"set the phase to {expected} " in steps(members, status)[0]
 
 
-def test_the_restore_is_not_repeated_when_its_pod_is_recreated() -> None:
-    """The report is lost with the pod. The next pod reports that it keeps the previous data."""
-    status = begun(FIRST, SECOND, since="11:40:00")
-    (written,) = steps([LEADER.but(annotations=KEPT), CRASHING], status)
-    assert f"(restored to {TARGET_TIME}; acid-demo-1 cannot rejoin" in written
-    assert "Succeeded" in steps([LEADER.but(annotations=KEPT), REPLICA], status)[0]
-
-
 def test_the_pause_ends_when_the_member_that_swaps_the_data_is_lost() -> None:
     """The others have every committed row; none is promoted while Patroni is paused."""
     lost = says(LEADER.but(role="replica", state="stopped"), "run", "it starts", pod="crashing")

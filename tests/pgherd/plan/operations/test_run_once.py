@@ -106,11 +106,10 @@ def test_a_generated_name_is_recorded_while_its_object_exists():
     ("name", "metadata", "spec", "is_deleted"),
     [
         ("nightly-x7k2p", {"generateName": "nightly-"}, {}, True),
-        ("acid-demo-reload-0a1b2c", {}, {"manifestUid": "uid"}, True),
         ("acid-demo-reload-270103", {}, {}, False),
         ("exported", {"annotations": {CREATED_BY: "command", LAST_APPLIED: "{}"}}, {}, False),
     ],
-    ids=["generated", "a command of 0.3.0", "a date in a file", "copied into a file"],
+    ids=["generated", "a date in a file", "copied into a file"],
 )
 def test_only_an_operation_without_a_file_is_deleted(name, metadata, spec, is_deleted):
     finished = declared("Reload", name, metadata, status=LAST_YEAR)

@@ -54,7 +54,6 @@ def begun(action, stage, since=RECENT, *, is_deleted=False, before=None, **argum
 
 def job(member, phase, at=RECENT, job_id="first/uid-of-first"):
     report = {"id": job_id, "goal": "prepare", "phase": phase, "message": "it works", "at": at}
-    report["result"] = {"copy_catches_up": True}
     return member.but(annotations={**member.annotations, "pgherd.io/upgrade": json.dumps(report)})
 
 

@@ -1,21 +1,13 @@
-"""Programs get the same facts from the details of a condition as from the message of an earlier version."""
+"""Programs get their facts from the details of a condition, not from its message."""
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
-from pgherd.conditions.details import DETAILS, Details, details_of
-from pgherd.plan.status.derive import derive_status, same
+from pgherd.conditions.details import Details, details_of
+from pgherd.plan.status.derive import derive_status
 from tests.pgherd.plan.statuses import NOW, account, conditions
 from tests.pgherd.plan.worlds import CRASHING, LEADER, REPLICA, One
-
-
-def pruned(status: dict[str, Any]) -> dict[str, Any]:
-    """Return the status as a CRD of an earlier version stores it."""
-    kept = [{key: value for key, value in one.items() if key != DETAILS} for one in status["conditions"]]
-    return {**status, "conditions": kept}
 
 
 @pytest.mark.parametrize(
@@ -30,13 +22,7 @@ def pruned(status: dict[str, Any]) -> dict[str, Any]:
 def test_details_do_not_depend_on_the_wording(members: list[One], kind: str, expected: Details) -> None:
     status = derive_status(account(members, previous="Creating"), NOW)
     reworded = [{**one, "message": "Kubernetes refuses"} for one in status["conditions"]]
-    assert details_of(reworded, kind) == details_of(pruned(status)["conditions"], kind) == expected
-
-
-def test_a_released_definition_causes_no_write_in_each_pass() -> None:
-    status = derive_status(account([LEADER, CRASHING]), NOW)
-    assert same(pruned(status), status)
-    assert not same(pruned(derive_status(account([LEADER, REPLICA]), NOW)), status)
+    assert details_of(reworded, kind) == expected
 
 
 def test_ready_claims_no_writes_in_read_only_mode() -> None:

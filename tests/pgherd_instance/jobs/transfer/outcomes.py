@@ -15,7 +15,7 @@ def accept_refusals(move: Move, message: str) -> None:
     """Accept what a blocked report offers."""
     offered = re.findall(r"--accept (\w+)", message)
     assert offered, message
-    move.request = replace(move.request, accepted=(*(move.request.accepted or ()), *offered))
+    move.request = replace(move.request, accepted=(*move.request.accepted, *offered))
 
 
 def accept_differences(move: Move) -> list[str]:

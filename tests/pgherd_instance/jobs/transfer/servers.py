@@ -109,7 +109,6 @@ class Move:
     def of(cls, local: Server, remote: Server, directory: Path, *databases: str, **options: Any) -> Move:
         url = f"postgresql://master:{IN_URL}@{remote.host}:{remote.port}/postgres"
         address = f"{local.host}:{local.port}"
-        options = {"accepted": (), **options}
         request = TransferRequest(id=secrets.token_hex(4), url=url, databases=databases, address=address, **options)
         return cls(local, remote, directory, request)
 

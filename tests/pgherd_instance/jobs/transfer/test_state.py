@@ -26,7 +26,6 @@ RELEASED = {
     "sink:": r'["public", "st\u00e4dte"]',
     "suspended event triggers": '[["audit", "A", true]]',
     "properties": "[]",
-    "role:": "true",
     "lifted:": '{"owner": 16400, "drop": "d", "add": "a", "validate": ""}',
     "weakened:": "d; a",
     "pinned:": "ALTER FUNCTION",

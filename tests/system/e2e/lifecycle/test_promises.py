@@ -9,10 +9,8 @@ import pytest
 
 from pgherd.facts.reports.upgrades import read_previous_data
 from tests.support.platform.clusters import Cluster
-from tests.support.platform.localkube_platform import platform
 from tests.support.platform.platforms import Platform, eventually
 from tests.system.e2e.commands import at_its_question, command, pgherd
-from tests.system.random_user.versions import CHECKOUT, release, run_operator
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
@@ -43,21 +41,6 @@ def test_a_lossless_rollback_never_loses_a_row(shared: Platform, new_cluster: Ca
         assert "the rollback would lose writes" in answer()
     assert cluster.ask("SELECT count(*) FROM orders") == 1
     assert "The rollback loses all writes" in command(shared, "upgrade", cluster.name, "--back")
-
-
-@pytest.mark.needs("faults")
-def test_nothing_is_promised_for_an_earlier_operator() -> None:
-    with platform({}) as machine:
-        run_operator(machine, release(machine.home / "release", "2654055f"))
-        cluster = upgraded_logically(machine, Cluster(machine.api, "acid-promised"))
-        question = pgherd(machine, "upgrade", cluster.name, "--back").stderr
-        assert "No rows are lost" not in question
-        assert "later writes are lost" in question
-        run_operator(machine, CHECKOUT)
-        eventually(
-            lambda: "No rows are lost" in pgherd(machine, "upgrade", cluster.name, "--back").stderr, "it is promised"
-        )
-        assert "rolled back to PostgreSQL 17" in command(machine, "upgrade", cluster.name, "--back")
 
 
 @pytest.mark.disruptive

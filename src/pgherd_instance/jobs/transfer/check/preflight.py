@@ -131,9 +131,7 @@ def _of_servers(transfer: Transfer, found: list[ObstacleOrNote], *, foresees: bo
             tried = result_of([trial.UNTRIED] if result.obstacles else trial.try_definitions(request, links))
             result = replace(result, obstacles=result.obstacles + tried.obstacles, notes=result.notes + tried.notes)
         differences = forecast.of_transfer(transfer, links) if foresees else []
-        # An earlier command line prints only the notes.
-        notes = [*result.notes, *(map(str, differences) if request.accepted is None else ())]
-        return replace(result, notes=notes, differences=differences, staying=staying(source.server, dict(names)))
+        return replace(result, differences=differences, staying=staying(source.server, dict(names)))
 
 
 def of_remote(request: TransferRequest, remote: Server) -> Iterator[Obstacle]:

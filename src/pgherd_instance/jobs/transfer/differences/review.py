@@ -79,7 +79,7 @@ class Review:
             return Report(
                 Phase.READY, f"ready to switch once the differences are accepted. {text}. {_ask_to_accept(blocking)}"
             )
-        if risky := unaccepted(found, request.accepted or ()):
+        if risky := unaccepted(found, request.accepted):
             text += f". Warning: {_describe_first(risky)}"
             text += ". With a newer operator, they prevent the switch until they are accepted"
         return Report(Phase.READY, f"ready to switch. {text}")
@@ -101,12 +101,8 @@ class Review:
         self._watched = state
 
     def _blocking(self, found: Iterable[Difference]) -> list[Difference]:
-        """Return the differences that prevent the switch.
-
-        An earlier operator cannot pass on acceptances, so its switch does not wait.
-        """
-        accepted = self._transfer.request.accepted
-        return [] if accepted is None else unaccepted(found, accepted)
+        """Return the differences that prevent the switch."""
+        return unaccepted(found, self._transfer.request.accepted)
 
     def _of_servers(self, link: Link) -> object:
         # Setting the password of a Secret changes the target's pg_authid each time.
@@ -122,11 +118,8 @@ class Review:
 
     def _compare(self, followers: Sequence[Follower]) -> list[Difference]:
         links = [follower.link for follower in followers]
-        if self._listed is None:
-            if not self._transfer.request.is_export:
-                self._prepare()  # now, so that the cluster's own objects are listed
-            for link in links:
-                roles.adopt_released(link.target)
+        if self._listed is None and not self._transfer.request.is_export:
+            self._prepare()  # now, so that the cluster's own objects are listed
         servers = self._of_servers(links[0])
         if self._roles is None or self._roles.state != servers:
             copied = self._copy_roles(links)

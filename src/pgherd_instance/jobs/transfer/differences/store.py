@@ -36,7 +36,7 @@ def reported(transfer: Transfer) -> TransferResult:
     """Return the start of the list for the job's report, whose size is limited."""
     if (comparison := read(transfer)) is None:
         return TransferResult()
-    waiting = unaccepted(comparison.differences, transfer.request.accepted or ())
+    waiting = unaccepted(comparison.differences, transfer.request.accepted)
     first = [*dict.fromkeys([*waiting, *comparison.differences])][:REPORTED]
     short = [msgspec.structs.replace(one, objects=()) for one in first]
     return TransferResult(differences=tuple(short), unaccepted=len(waiting))

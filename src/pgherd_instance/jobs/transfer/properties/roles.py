@@ -86,7 +86,6 @@ def without_password(link: Link, request: TransferRequest, databases: Sequence[s
 
 def copy(link: Link, request: TransferRequest) -> None:
     """Copy the roles, and the properties of the database."""
-    adopt_released(link.target)
     copy_roles(link, request, [link.source.name])
     new_database.copy_properties(link)
 
@@ -164,24 +163,12 @@ def _ledger(target: Database) -> Ledger:
     )
 
 
-def adopt_released(target: Database) -> None:
-    """Add the roles that an earlier release has created for this database to the record."""
-    if adopted := target.state.released_roles.all():
-        record = _ledger(target)
-        of_them = (key for key in read(target) if key.role in adopted and key.name not in POWERS)
-        with target.session.transaction():
-            record.save(ledger.encode({**{key: None for key in of_them if not _is_password(key)}, **record.previous}))
-            for role in adopted:
-                target.state.released_roles.delete(role)
-
-
 def before_cleanup(server: Server) -> None:
     """Keep the roles if the writes have moved.
 
     Call this while the target's databases have their state. After a switch, :func:`remove` takes nothing back.
     """
     for database in server.databases():
-        adopt_released(database)
         if decision := database.state.decision.get():
             _keep(database, has_returned=decision is Decision.RETURNED)
 

@@ -35,7 +35,7 @@ def differences(database: str, refusals: Iterable[Refusal]) -> Iterator[Differen
         yield Difference.of(database, keys, what, consequence, fix, needs_acceptance=not is_partial)
 
 
-def blocking(database: str, refusals: Iterable[Refusal], accepted: Collection[str] | None) -> list[Obstacle]:
+def blocking(database: str, refusals: Iterable[Refusal], accepted: Collection[str]) -> list[Obstacle]:
     """Return an obstacle for each refusal that the user has not accepted."""
-    found = (one for one in differences(database, refusals) if one.needs_acceptance and one.id not in (accepted or ()))
+    found = (one for one in differences(database, refusals) if one.needs_acceptance and one.id not in accepted)
     return [Obstacle(one.problem, f"{one.fix}; or accept this with --accept {one.id}") for one in found]

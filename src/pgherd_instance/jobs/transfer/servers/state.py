@@ -129,8 +129,6 @@ class TransferState(State):
     """The user's event triggers, while they are disabled."""
     property_ledger = Key("properties", TEXT)
     """The previous properties of the database, in the format of :mod:`properties.ledger`."""
-    released_roles = Prefix("role:", FLAG)
-    """The roles that commit 01e084f5 has created, until the ledger of roles has them."""
 
     # At the side that receives rows (:mod:`schema.remedies`, :mod:`rows.compare`).
     lifted_constraints = Prefix("lifted:", as_json(LiftedConstraint))

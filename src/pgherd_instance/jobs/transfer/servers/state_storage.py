@@ -34,6 +34,7 @@ FUNCTION: LiteralString = "CREATE OR REPLACE FUNCTION {function}() RETURNS void 
 FUNCTIONS = "SELECT proname::text, prosrc FROM pg_proc WHERE pronamespace = to_regnamespace(%s)::oid AND "
 COMMENT = "-- "
 EARLIER_SECRET = "password"
+"""Key that a stored table may still have. It must never reach a function's body."""
 
 
 @dataclass(frozen=True)

@@ -73,7 +73,7 @@ class Worker:
         self._target_definitions: list[Definitions] = []
         self._undecided: Observation | None = None
         self._reviewed: Report | None = None
-        self._accepted = transfer.request.accepted or ()
+        self._accepted = transfer.request.accepted
         self._stray_writes: list[Difference] = []
         self._stray_search = failures.Backoff()
         self._is_ready = False

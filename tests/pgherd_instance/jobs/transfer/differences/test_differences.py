@@ -18,7 +18,6 @@ from pgherd_instance.jobs.transfer.check import preflight, survey
 from pgherd_instance.jobs.transfer.differences import store
 from pgherd_instance.jobs.transfer.worker.loop import Worker
 from pgjobs.differences import Difference
-from pgjobs.transfer import TransferRequest
 from tests.pgherd_instance.jobs.transfer import object_zoo
 from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, Move, cluster, connect, managed, new_shop, run
 from tests.support.platform.platforms import eventually
@@ -219,17 +218,6 @@ def test_a_catalog_that_cannot_be_read_is_reported(service: Server, local: Serve
 
 
 @pytest.mark.long
-def test_an_earlier_operator_gets_a_warning(service: Server, local: Server, directory: Path) -> None:
-    shop = new_shop(service, "CREATE PUBLICATION feed")
-    move = Move.of(local, service, directory, shop, method="dump")
-    move.request = TransferRequest(id=move.request.id, url=move.request.url, databases=(shop,), method="dump")
-    assert any(note.startswith("publication feed") for note in preflight.run(move.transfer()).notes)
-    assert "Warning" in move.reach("ready")
-    move.reach("switched", stage="switch")
-    move.reach("done", stage="confirm")
-
-
-@pytest.mark.long
 def test_a_cancelled_import_takes_back_what_it_did_to_roles(directory: Path) -> None:
     everything = """
     SELECT rolname, rolconfig::text FROM pg_roles UNION ALL SELECT roleid::regrole::text, member::regrole::text
@@ -247,23 +235,6 @@ def test_a_cancelled_import_takes_back_what_it_did_to_roles(directory: Path) -> 
         move.reach("ready", method="dump")  # drops the copies, and makes new ones
         move.reach("cancelled", stage="end")
         assert run(local, "postgres", everything) == before
-
-
-@pytest.mark.long
-def test_roles_of_an_earlier_release_are_updated_and_removed(own: Server, directory: Path) -> None:
-    run(own, "postgres", "CREATE ROLE veteran")
-    with cluster() as local:
-        move = Move.of(local, own, directory, new_shop(own), method="dump")
-        run(local, "postgres", "CREATE ROLE veteran LOGIN VALID UNTIL 'infinity'")
-        move.reach("ready")
-        assert told(listed(move)) == {("role veteran", "can log in only at the target")}
-        (link,) = move.transfer().links()
-        with closing(link):
-            link.target.storage().put({"role:veteran": "true"})
-        move.reach("ready")
-        assert told(listed(move)) == set()
-        move.reach("cancelled", stage="end")
-        assert run(local, "postgres", ROLES) == [("app",), ("postgres",)]
 
 
 @pytest.mark.long
