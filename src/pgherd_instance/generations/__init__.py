@@ -7,5 +7,4 @@
   :mod:`stranded` reports a member whose leader is gone.
 * :mod:`diverged` keeps the commits that a rewind would overwrite.
 * :mod:`deletion` guards and logs the deletion of a generation.
-* :mod:`earlier_files` translates all this from and to the files of earlier versions.
 """

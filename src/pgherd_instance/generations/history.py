@@ -19,7 +19,6 @@ from typing import Any
 
 from pgarchive.control_file import stored_identifier
 from pgarchive.history import Generation, History, SwitchKind
-from pgherd_instance.generations import earlier_files
 from pgherd_instance.system.volume import HISTORY, major_of
 from pgherd_instance.system.whole_files import write_durably
 
@@ -28,6 +27,10 @@ logger = logging.getLogger(__name__)
 UPGRADES = (SwitchKind.IN_PLACE, SwitchKind.LOGICAL)
 """The kinds of switch that carry all rows into the new data."""
 _KEYS = ("identifiers", "replaces", "target_time", "has_unique_rows")
+_IDENTIFIERS, _REPLACED = "pgherd.identifiers", "pgherd.replaced"
+"""Files in which earlier versions kept parts of the record. They are read, and deleted at the next write."""
+_RETURNED = "pgherd.returned"
+"""File in which an earlier version noted the names of a rollback's records that the archive still lacks."""
 
 
 @dataclass(frozen=True)
@@ -55,7 +58,7 @@ class Record:
                 history, document = History.from_json(text), json.loads(text)
         except ValueError as error:
             logger.warning("%s is damaged, so the earlier switches of this data are unknown: %s", HISTORY, error)
-        fields = earlier_files.record_fields(read_file, {key: document[key] for key in _KEYS if key in document})
+        fields = _with_earlier_files(read_file, {key: document[key] for key in _KEYS if key in document})
         return cls(history, tuple(dict.fromkeys(fields.pop("identifiers", ()))), **fields)
 
     @classmethod
@@ -67,10 +70,21 @@ class Record:
         """Write the record durably."""
         document = {**self.history.document, **{key: getattr(self, key) for key in _KEYS}}
         write_durably(data / HISTORY, json.dumps(document))
-        if self.has_unique_rows:
-            earlier_files.write_files(data, self.identifiers, self.replaces, self.target_time)
-        else:
-            earlier_files.delete_identifiers(data)
+        for name in (_IDENTIFIERS, _REPLACED):
+            (data / name).unlink(missing_ok=True)
+
+
+def _with_earlier_files(read_file: Callable[[str], bytes], recorded: dict[str, Any]) -> dict[str, Any]:
+    """Return the ``recorded`` fields with what an earlier version has written into its own files."""
+    fields = dict(recorded)
+    if identifiers := read_file(_IDENTIFIERS).decode().split():
+        fields["identifiers"] = [*fields.get("identifiers", ()), *identifiers]
+        # Such a version wrote the list into each directory that it swapped in.
+        fields["has_unique_rows"] = True
+    if text := read_file(_REPLACED):
+        replaced = json.loads(text)
+        fields |= {"replaces": replaced["identifier"], "target_time": replaced["moment"]}
+    return fields
 
 
 def read(data: Path) -> History:
@@ -78,10 +92,17 @@ def read(data: Path) -> History:
     return Record.read(data).history
 
 
+def upload_rollbacks(data: Path, upload: Callable[[list[str]], None]) -> None:
+    """Pass the names in ``pgherd.returned`` to ``upload``, and delete the file if that succeeds."""
+    if (file := data / _RETURNED).exists():
+        upload(file.read_text().split())
+        file.unlink()
+
+
 def begin(data: Path) -> None:
     """Give the first data of a cluster its record. That of a clone or a standby cluster replaces its source's."""
     generation = Generation(str(stored_identifier(data)), int(major_of(data)))
-    earlier_files.delete_files(data)
+    (data / _RETURNED).unlink(missing_ok=True)
     Record(History.begin(generation, datetime.now(UTC)), (generation.identifier,)).write(data)
 
 

@@ -9,9 +9,9 @@ import json
 from dataclasses import asdict, dataclass, replace
 from enum import StrEnum
 from pathlib import Path
+from typing import Any
 
 from pgarchive.system.durability import sync
-from pgherd_instance.generations import earlier_files
 from pgherd_instance.generations.deletion import Cause, delete_generation
 from pgherd_instance.system.volume import VolumeLayout
 from pgherd_instance.system.whole_files import write_durably
@@ -54,7 +54,7 @@ class Phase(StrEnum):
 
 @dataclass(frozen=True)
 class Journal:
-    """State of a switch. Its file must keep exactly the keys that earlier versions know.
+    """State of a switch. Its file must keep exactly its keys, or the previous release's image does not start.
 
     ``source`` and ``target`` are major versions, and ``identifiers`` their system identifiers. ``checkpoint`` is where
     the old primary stopped. ``keeper`` is the replica that keeps the old data. ``folders`` are the directories to swap.
@@ -98,7 +98,7 @@ class Journal:
 def read(layout: VolumeLayout) -> Journal | None:
     """Return the journal, or None if this member never took part in a switch."""
     try:
-        written = earlier_files.journal_fields(json.loads(_file(layout).read_text()))
+        written = _fields_of(json.loads(_file(layout).read_text()))
     except OSError:
         return None
     lists = {name: tuple(written[name]) for name in ("identifiers", "folders")}
@@ -113,8 +113,29 @@ def unfinished(layout: VolumeLayout) -> Journal | None:
 
 def write(layout: VolumeLayout, journal: Journal) -> Journal:
     """Write the journal durably."""
-    write_durably(_file(layout), json.dumps(earlier_files.journal_document(asdict(journal))))
+    write_durably(_file(layout), json.dumps(_document_of(journal)))
     return journal
+
+
+def _fields_of(document: dict[str, Any]) -> dict[str, Any]:
+    """Return the fields of a :class:`Journal` for the content of its file, which has no key for the kind."""
+    fields = dict(document)
+    fields["target_time"] = fields.pop("moment")
+    if fields.pop("logical"):
+        kind = "rollback" if fields["beside"] else "logical"
+    elif fields["target_time"]:
+        kind = "restore"
+    else:
+        kind = "join" if fields["folders"] and not fields["identifiers"] else "in_place"
+    return {**fields, "kind": kind}
+
+
+def _document_of(journal: Journal) -> dict[str, Any]:
+    """Return the content of the journal's file."""
+    document = asdict(journal)
+    document["moment"] = document.pop("target_time")
+    document["logical"] = document.pop("kind") in ("logical", "rollback")
+    return document
 
 
 def exchange(layout: VolumeLayout, entry: Journal) -> None:

@@ -1,4 +1,4 @@
-"""Volumes that earlier versions wrote, and their pods on today's volumes after an image was set back."""
+"""Volumes that earlier versions wrote, and the previous release on today's volumes after an image was set back."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.pgherd_instance.jobs.upgrade.upgrades import (
     upgrade,
 )
 from tests.pgherd_instance.pods import Pod, Pods, wait
-from tests.support.host.releases import RELEASES, unpack
+from tests.support.host.releases import RELEASES, VERSION_0_4, unpack
 from tests.support.host.scratch import scratch_folder
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
@@ -95,7 +95,6 @@ def wait_for_replication(pods: Pods, pod: Pod) -> None:
 @pytest.mark.parametrize("then", ["rollback", "confirm"])
 @pytest.mark.parametrize("release", WITHOUT_HISTORY)
 def test_a_rolling_update_during_an_unconfirmed_upgrade(pods: Pods, sources: Sources, release: str, then: str) -> None:
-    """The rollback happens halfway through the update, so a member of an earlier version has to join today's leader."""
     scope = f"{then}-{release}"
     first, second = both = cluster(pods, scope, 2, SOURCE, TARGET, **image(pods, sources[release]))
     assert upgrade(first, 2) == ""
@@ -107,18 +106,16 @@ def test_a_rolling_update_during_an_unconfirmed_upgrade(pods: Pods, sources: Sou
     replace_image(pods, second, sources[TODAY])
     wait("the keeper follows again", lambda: follows(second, TARGET), *both)
     assert previous(pods, second) == reported
+    replace_image(pods, first, sources[TODAY])
+    wait("one follows the other", lambda: follows(first, TARGET) or follows(second, TARGET), *both)
     if then == "confirm":
-        replace_image(pods, first, sources[TODAY])
-        wait("one follows the other", lambda: follows(first, TARGET) or follows(second, TARGET), *both)
         confirm(pods, second)
         assert [pod.sql("SELECT count(*) FROM before") for pod in both] == ["20000", "20000"]
         return
     name_data(pods, scope, reported["identifier"])
     wait("the previous version serves", lambda: serves(second, SOURCE), *both)
-    wait("the earlier member follows", lambda: follows(first, SOURCE), *both)
+    wait("the other member follows", lambda: follows(first, SOURCE), *both)
     is_sound(second, SOURCE)
-    replace_image(pods, first, sources[TODAY])
-    wait("it follows again", lambda: follows(first, SOURCE), *both)
     for pod in both:
         assert kinds(pod) == [SwitchKind.ROLLBACK]
         assert previous(pods, pod).keys() == {"version", "identifier"}
@@ -143,11 +140,11 @@ def test_an_unconfirmed_restore(pods: Pods, sources: Sources, release: str) -> N
     confirm(pods, pod)
 
 
-@pytest.mark.parametrize(("restoring", "other"), [(SECOND, TODAY), (TODAY, SECOND)])
+@pytest.mark.parametrize(("restoring", "other"), [(SECOND, TODAY), (TODAY, VERSION_0_4)])
 def test_every_member_keeps_what_a_restore_without_a_server_replaced(
     pods: Pods, sources: Sources, restoring: str, other: str
 ) -> None:
-    """Both members then get the other image, which must not take the spare for ordinary previous data."""
+    """Today's image then runs on the spare, and must not take it for ordinary previous data."""
     scope = f"spare-{restoring}"
     both, _ = archived(pods, scope, 2, **image(pods, sources[restoring]))
     first, second = both
@@ -162,7 +159,7 @@ def test_every_member_keeps_what_a_restore_without_a_server_replaced(
     restore_to(first, target_time, 2, "--no-server")
     name_data(pods, scope, previous(pods, first)["identifier"])
     wait("the replica follows", lambda: second.is_streaming() and rows(second) == "20000", *both)
-    replace_image(pods, second, sources[restoring])
+    replace_image(pods, second, sources[TODAY])
     wait("it follows again", second.is_streaming, *both)
     assert previous(pods, second) == {"version": str(TARGET), "identifier": replaced, "spare": "true"}
     assert kinds(first) == ([SwitchKind.CREATE, SwitchKind.RESTORE] if restoring == TODAY else [])
@@ -174,7 +171,7 @@ def test_every_member_keeps_what_a_restore_without_a_server_replaced(
         *((release, TODAY, "after:linked", TARGET) for release in RELEASES),
         (RELEASES[0], TODAY, "before:linked", SOURCE),
         (SECOND, TODAY, "after:announce", TARGET),
-        (TODAY, RELEASES[0], "after:exchange", TARGET),
+        (TODAY, VERSION_0_4, "after:exchange", TARGET),
     ],
 )
 def test_an_interrupted_upgrade(
@@ -205,22 +202,3 @@ def test_the_rollback_of_a_logical_upgrade_loses_no_row(pods: Pods, sources: Sou
     wait("the previous version serves", lambda: serves(pod, SOURCE), pod)
     assert pod.sql("SELECT count(*) FROM counted") == "1"
     assert kinds(pod)[-1] == SwitchKind.ROLLBACK
-
-
-def test_rows_that_a_release_wrote_into_previous_data_count_as_unique(pods: Pods, sources: Sources) -> None:
-    """The release rolls back twice, and knows nothing of the record that says that this data has no unique rows."""
-    pod = logical_cluster(pods, "twice", image(pods, sources[TODAY]))
-    assert upgrade(pod, 1, "--logical") == ""
-    wait_for_replication(pods, pod)
-    assert previous(pods, pod)["superseded"] == "true"
-    replace_image(pods, pod, sources[SECOND])
-    wait_for_replication(pods, pod)
-    assert upgrade(pod, 1, "--back") == ""
-    wait("the previous version serves", lambda: serves(pod, SOURCE), pod)
-    pod.sql("INSERT INTO counted SELECT")
-    name_data(pods, "twice", previous(pods, pod)["identifier"])
-    wait("the new version serves again", lambda: serves(pod, TARGET), pod)
-    replace_image(pods, pod, sources[TODAY])
-    wait("it serves", pod.is_primary, pod)
-    assert previous(pods, pod)["version"] == str(SOURCE)
-    assert "superseded" not in previous(pods, pod)

@@ -79,6 +79,17 @@ def test_data_that_a_release_has_swapped_in_may_have_unique_rows(upgraded: tuple
     assert Record.read(old).identifiers == ("7", "8", "9")
 
 
+def test_the_next_write_migrates_the_files_of_an_earlier_version(upgraded: tuple[Path, Path]) -> None:
+    _, new = upgraded
+    (new / "pgherd.identifiers").write_text("5\n7\n8\n")
+    (new / "pgherd.replaced").write_text(json.dumps({"identifier": "5", "moment": "2026-01-01T00:00:00Z"}))
+    record = Record.read(new)
+    assert (set(record.identifiers), record.replaces) == ({"5", "7", "8"}, "5")
+    record.write(new)
+    assert [file.name for file in new.glob("pgherd.*")] == [HISTORY]
+    assert Record.read(new) == record
+
+
 def test_a_clone_does_not_inherit_the_record_of_its_source(upgraded: tuple[Path, Path]) -> None:
     _, clone = upgraded
     (clone / "pgherd.replaced").write_text(json.dumps({"identifier": "7", "moment": "2026-01-01T00:00:00Z"}))

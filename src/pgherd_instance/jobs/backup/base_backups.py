@@ -53,7 +53,7 @@ from pgarchive.ownership.guard import NotOwner, require_owner
 from pgarchive.survey import survey
 from pgarchive.system import environment, numbers
 from pgherd_instance.config.environment import is_on
-from pgherd_instance.generations import earlier_files, history
+from pgherd_instance.generations import history
 from pgherd_instance.jobs import promotion_report, restored_volume
 from pgherd_instance.jobs.backup import archive_status, soundness
 from pgherd_instance.jobs.backup.backup_attempts import Delayed, attempt
@@ -233,7 +233,7 @@ def key_warning(expires: datetime | None, now: datetime) -> str:
 def _upload_records(archive: Archive, data: Path) -> None:
     """Store what a restore must know about the data besides its backups and WAL."""
     switches.upload(archive.stores, history.read(data))
-    earlier_files.upload_rollbacks(data, partial(switches.upload_unrecorded, archive.store))
+    history.upload_rollbacks(data, partial(switches.upload_unrecorded, archive.store))
     if recorded := written_by.read(data):
         writer = writers.Writer(recorded.version, recorded.since)
         writers.upload(archive.store, stored_identifier(data), writer)
