@@ -42,26 +42,22 @@ COMMANDS = {
     "delayed-fetch": "pgherd_instance.jobs.delayed_fetch:main",
     "find-stop": "pgherd_instance.jobs.find_stop:main",
     "begin-timeline": "pgherd_instance.generations.timelines:main",
-    "upgrade": "pgherd_instance.jobs.earlier_commands:upgrade",
+    "upgrade": "pgherd_instance.jobs.spilo_command:upgrade",
     "finish-upgrade": "pgherd_instance.jobs.upgrade.finish:main",
     "follow-upgrade": "pgherd_instance.jobs.logical_upgrade.rollback:main",
     "forget-upgrade": "pgherd_instance.jobs.logical_upgrade.preparation:clean_up",
     "delete-restore": "pgherd_instance.jobs.restore.job:delete_unfinished",
     "prove-backup": "pgherd_instance.jobs.backup.prove_backup:main",
     "check-image": "pgherd_instance.supervisor.image_check:main",
-    "check-extensions": "pgherd_instance.supervisor.image_check:main",
-    "postgres-log": "pgherd_instance.postgres.postgres_log:main",
     "read-archive": "pgherd_instance.jobs.backup.read_archive:main",
     "read-diverged": "pgherd_instance.jobs.read_diverged:main",
     "logical-backup": "pgherd_instance.jobs.dumps.logical_backup:main",
     "ship-logs": "pgherd_instance.jobs.log_shipping.main:main",
     "sampler": "pgherd_instance.sampler.main:main",
     "archive-offer": "pgherd_instance.sampler.replication.archive:main",
-    "slow": "pgherd_instance.sampler.slow:main",
-    "transfer": "pgherd_instance.jobs.earlier_commands:transfer",
 }
 FATAL_COMMANDS = (
-    "run", "clone-from-archive", "clone-from-primary", "from-archive", "post-init", "check-image", "check-extensions",
+    "run", "clone-from-archive", "clone-from-primary", "from-archive", "post-init", "check-image",
     "recover", "basebackup", "logical-backup",
 )  # fmt: skip
 """If one of these commands fails, the container exits, and the error becomes its termination message."""

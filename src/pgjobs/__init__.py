@@ -9,8 +9,8 @@ Submitting is idempotent. Requests can hold passwords, so the pod never stores t
 submits it again.
 
 Each kind of request has structs for its arguments and its result, in the modules of this package. Either side may be
-of an earlier release: readers ignore unknown keys, a new field needs a default, and no field is ever renamed. A message
-is for people. Only :mod:`pgjobs.earlier_reports` and :mod:`pgjobs.earlier_queries` take facts from sentences.
+of the previous release: readers ignore unknown keys, a new field needs a default, and no field is ever renamed. A
+message is for people.
 """
 
 from __future__ import annotations
@@ -124,7 +124,7 @@ class Request(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Report(msgspec.Struct, frozen=True, kw_only=True):
-    """The progress of a job at the time ``at`` (UTC). ``goal`` is None if the pod does not speak this protocol."""
+    """The progress of a job at the time ``at`` (UTC). ``goal`` is None if the operator reports for the pod."""
 
     id: str
     phase: Phase
@@ -132,6 +132,18 @@ class Report(msgspec.Struct, frozen=True, kw_only=True):
     message: str = ""
     result: dict[str, Any] = {}
     at: str = ""
+
+    @classmethod
+    def parse(cls, annotation: str) -> Report | None:
+        """Read the annotation of a pod. None if it is empty or invalid."""
+        try:
+            return msgspec.json.decode(annotation, type=cls)
+        except msgspec.MsgspecError:
+            return None
+
+    def is_about(self, job: str, *, check: bool) -> bool:
+        """True if the report belongs to the job's check, or else to its work."""
+        return self.id == job and (self.goal is None or (self.goal is Goal.CHECK) == check)
 
     def result_as(self, struct: type[Fields]) -> Fields:
         """Read the result. A field that is missing or unreadable has its default, which must mean "not reported"."""

@@ -1,4 +1,4 @@
-"""Reports are understood across releases, and never taken for those of another job."""
+"""Reports are never taken for those of another job."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from pgjobs import RESTORE, TRANSFER, UPGRADE, Goal, Phase, Report, Request, earlier_reports
+from pgjobs import TRANSFER, Goal, Phase, Report, Request
 
 JOB = "acid-upgrade-18-1/uid-2"
 
@@ -15,26 +15,15 @@ def test_a_request_does_not_show_its_arguments() -> None:
     assert "secret" not in repr(Request(kind=TRANSFER, arguments={"url": "postgresql://app:secret@source"}))
 
 
-def test_a_report_has_the_keys_that_released_readers_need() -> None:
-    check = Report(id=JOB, goal=Goal.CHECK, phase=Phase.DONE, message="passed", result={"wal": "01"})
-    expected = {"operation": "acid-upgrade-18-1-first", "phase": "done", "message": "passed", "wal": "01"}
-    assert earlier_reports.encode(RESTORE, check).items() >= expected.items()
-    moved = Report(id="t", goal=Goal.SWITCH, phase=Phase.SWITCHED, result={"moved": {"shop": "shop"}})
-    assert earlier_reports.encode(TRANSFER, moved).items() >= {"token": "t", "moved": {"shop": "shop"}}.items()
-    for kind, report in ((RESTORE, check), (TRANSFER, moved)):
-        assert earlier_reports.decode(json.dumps(earlier_reports.encode(kind, report))) == report
-
-
-def test_the_reports_of_earlier_pods_are_read() -> None:
-    upgrade = '{"operation": "a", "from": "17", "to": "18", "phase": "done", "message": "m", "wal": "01"}'
-    assert earlier_reports.decode(upgrade) == Report(id="a", phase=Phase.DONE, message="m", result={"wal": "01"})
-    transfer = '{"token": "t", "phase": "copy", "message": "m", "moved": null}'
-    assert earlier_reports.decode(transfer) == Report(id="t", phase=Phase.COPY, message="m", result={"moved": None})
+def test_an_annotation_of_0_4_is_read() -> None:
+    report = Report(id=JOB, goal=Goal.CHECK, phase=Phase.DONE, message="passed", result={"wal": "01"})
+    fields = {"id": JOB, "phase": "done", "goal": "check", "message": "passed", "result": {"wal": "01"}, "at": ""}
+    assert Report.parse(json.dumps({"wal": "01", "operation": "acid-upgrade-18-1-first", **fields})) == report
 
 
 @pytest.mark.parametrize("text", ["", "[]", "7", "{}", "null", '{"id": "a", "phase": "of a later release"}'])
 def test_an_invalid_annotation_is_no_report(text: str) -> None:
-    assert earlier_reports.decode(text) is None
+    assert Report.parse(text) is None
 
 
 @pytest.mark.parametrize(
@@ -44,16 +33,9 @@ def test_an_invalid_annotation_is_no_report(text: str) -> None:
         (JOB, Goal.PAUSE, {"work"}),
         ("acid-upgrade-18-1/uid-1", Goal.PAUSE, set()),
         ("acid-upgrade-18-1:copy/uid-2", Goal.PREPARE, set()),
-        ("acid-upgrade-18-1-first", None, {"check"}),
-        ("acid-upgrade-18-1-first", Goal.CHECK, {"check"}),
-        ("acid-upgrade-18-1", Goal.SWITCH, {"work"}),
-        # An operator of an earlier version gave an operation that only checks its plain name.
-        ("acid-upgrade-18-1", None, {"check", "work"}),
+        ("acid-upgrade-18-1", Goal.SWITCH, set()),
     ],
 )
-def test_a_report_belongs_to_one_job(reported: str, goal: Goal | None, about: set[str]) -> None:
-    report = earlier_reports.decode(
-        json.dumps(earlier_reports.encode(UPGRADE, Report(id=reported, goal=goal, phase=Phase.DONE)))
-    )
-    assert report is not None
-    assert {part for part in ("check", "work") if earlier_reports.is_about(report, JOB, check=part == "check")} == about
+def test_a_report_belongs_to_one_job(reported: str, goal: Goal, about: set[str]) -> None:
+    report = Report(id=reported, goal=goal, phase=Phase.DONE)
+    assert {part for part in ("check", "work") if report.is_about(JOB, check=part == "check")} == about

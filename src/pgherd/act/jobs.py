@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from pgherd.act import earlier_pods
+from pgherd.act import spilo
 from pgherd.errors import Conflict, JobError, UnknownJob
 from pgherd.kube import jobs
 from pgherd.kube.client import Kube
@@ -20,7 +20,8 @@ async def submit(kube: Kube, pod: Ref[Any], request: Request, timeout: float = T
     try:
         return await jobs.submit(kube, pod, request, timeout=timeout)
     except UnknownJob:
-        return await earlier_pods.submit(kube, pod, request, timeout)
+        await spilo.submit(kube, pod, request, timeout)
+        return True
 
 
 async def run(kube: Kube, step: SubmitJob | ReadUpgrade) -> Any:
@@ -28,7 +29,7 @@ async def run(kube: Kube, step: SubmitJob | ReadUpgrade) -> Any:
     pod = await pod_of(kube, step)
     try:
         if isinstance(step, ReadUpgrade):
-            return await earlier_pods.publish_script_progress(kube, pod, step.job, TIMEOUT)
+            return await spilo.publish_script_progress(kube, pod, step.job, TIMEOUT)
         return await submit(kube, pod, step.request)
     except JobError as error:
         raise JobError(f"{step.describe()}: {error}") from None

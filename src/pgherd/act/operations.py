@@ -7,14 +7,14 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime
 
-from pgherd.act import earlier_pods, objects
+from pgherd.act import objects, spilo
 from pgherd.act.clients import Clients
 from pgherd.act.jobs import TIMEOUT
 from pgherd.api.operation import Phase
 from pgherd.errors import AlreadyExists, Conflict, Forbidden, JobError, NotFound, PatroniError
 from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.kube.client import Kube
-from pgherd.kube.jobs import query
+from pgherd.kube.jobs import submit
 from pgherd.kube.resources import PODS, POSTGRES_OPERATIONS
 from pgherd.plan.operations.cancellation import release_operation
 from pgherd.plan.operations.steps import CreateOperation, ForOperation, ProtectOperation, RequestBackup
@@ -88,8 +88,8 @@ async def request_backup(kube: Kube, step: RequestBackup) -> None:
         raise Conflict(f"Pod {step.namespace}/{step.pod} was replaced; the next pass retries", code=409)
     try:
         if step.with_walg:
-            await earlier_pods.back_up_with_walg(kube, ref, step.request, TIMEOUT)
+            await spilo.back_up_with_walg(kube, ref, step.request, TIMEOUT)
         else:
-            await query(kube, ref, Request(kind=REQUEST_BACKUP, id=step.request))
+            await submit(kube, ref, Request(kind=REQUEST_BACKUP, id=step.request))
     except JobError as error:
         raise PatroniError(f"{step.pod} cannot take a base backup: {error}") from None

@@ -6,7 +6,6 @@ nowhere else.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from datetime import UTC, datetime
 
@@ -22,7 +21,7 @@ from pgherd.kube.client import Kube
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import PODS, SECRETS
 from pgherd.plan.operations.steps import AbandonTransfer, RedirectSecrets, RunTransfer
-from pgjobs import ABANDON_TRANSFER, TRANSFER, Phase, Report, annotation_of, earlier_reports
+from pgjobs import ABANDON_TRANSFER, TRANSFER, Phase, Report, annotation_of
 from pgjobs.keys import REDIRECT, REDIRECT_DATABASES
 from pgjobs.transfer import Stage, TransferRequest
 from pgjobs.values import format_time
@@ -76,10 +75,10 @@ async def _start(kube: Kube, step: RunTransfer) -> None:
         else:
             return
     at = format_time(datetime.now(UTC))
-    report = earlier_reports.encode(
-        TRANSFER, Report(id=step.request.token, phase=Phase.UNSTARTED, message=problem, at=at)
+    report = Report(id=step.request.token, phase=Phase.UNSTARTED, message=problem, at=at)
+    await kube.patch(
+        ref, {"metadata": {"annotations": {annotation_of(TRANSFER): msgspec.json.encode(report).decode()}}}
     )
-    await kube.patch(ref, {"metadata": {"annotations": {annotation_of(TRANSFER): json.dumps(report)}}})
 
 
 async def _redirect(kube: Kube, step: RedirectSecrets) -> None:

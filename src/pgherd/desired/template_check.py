@@ -106,15 +106,7 @@ if [ ! -d "$installed" ]; then
   end 0 "the image has no check program, and no PostgreSQL in /usr/lib/postgresql"
 fi
 for major; do [ -x "$installed/$major/bin/postgres" ] || end 1 "the image has no PostgreSQL $major"; done
-python=$root/opt/pgherd/bin/python
-if [ -n "$ETCD_HOST$ETCD_HOSTS$ETCD3_HOSTS" ] && [ -z "$DCS_ENABLE_KUBERNETES_API" ] && [ -x "$python" ]; then
-  "$python" -c 'import patroni.dcs.etcd' || end 1 "the image has no client for etcd; use a newer image"
-fi
-if command -v check-extensions >/dev/null; then
-  check-extensions "$@" || exit
-elif [ -n "$PGHERD_EXTENSIONS" ]; then
-  end 1 "the image does not support spec.extensions"
-fi
+[ -z "$PGHERD_EXTENSIONS" ] || end 1 "the image does not support spec.extensions"
 command -v find >/dev/null || pass "the image has no check program, so only its major versions were compared"
 places="$installed/$1 $root/usr/share/postgresql/$1 $root/opt/extensions"
 missing=$(printf '%s\\n' "$PGHERD_FILES" | while read -r file need; do
@@ -124,7 +116,7 @@ done)
 pass "the image has no check program, so only the names of its files were compared with the data"
 """
 PROGRAM = _PRELUDE + _LINK_LOCALES + _COMPARE_VERSIONS + _COMPARE_ORDERS + _TRY_IMAGE
-"""Runs the image's check (``pgherd_instance.supervisor.image_check``). Spilo and earlier releases lack it, so there the
+"""Runs the image's check (``pgherd_instance.supervisor.image_check``). Spilo lacks it, so there the
 script looks for the files instead. Exit status 1 is a refusal. The termination message has the reason or a warning."""
 
 

@@ -9,7 +9,7 @@ import msgspec
 from pgherd.facts.instances import Instance
 from pgherd.forecast.world import World
 from pgherd.plan.operations.pod_job import is_silent
-from pgjobs import MIGRATE, Phase, annotation_of, earlier_reports
+from pgjobs import MIGRATE, Phase, Report, annotation_of
 
 MIGRATION_REPORT = annotation_of(MIGRATE)
 
@@ -18,7 +18,7 @@ def finish_migrations(world: World) -> None:
     """Call it before the model's clock advances. A guard that is already silent stays so."""
 
     def is_running(instance: Instance) -> bool:
-        report = earlier_reports.decode(instance.annotations.get(MIGRATION_REPORT, ""))
+        report = Report.parse(instance.annotations.get(MIGRATION_REPORT, ""))
         return report is not None and not report.phase.is_final and not is_silent(world.cluster, report)
 
     if any(map(is_running, world.observed.instances)):

@@ -12,7 +12,7 @@ import msgspec
 from pgherd.errors import JobError, UnknownJob, Unreachable
 from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, Process, started
-from pgherd.kube.jobs import CONTAINER, NOT_FOUND, PROGRAM, UNKNOWN_COMMAND
+from pgherd.kube.jobs import CONTAINER, NOT_FOUND, PROGRAM
 from pgherd.kube.resources import Ref
 from pgjobs import Answer, Request
 
@@ -61,7 +61,7 @@ class Conversation:
 
     async def _receive(self) -> None:
         status = self._process.exit_code
-        if status in (NOT_FOUND, UNKNOWN_COMMAND):
+        if status == NOT_FOUND:
             raise UnknownJob(f"the image of {self._pod} does not know the request {self._kind}")
         if status is not None:
             last = self._errors.decode(errors="replace").strip().rpartition("\n")[2]

@@ -13,7 +13,7 @@ import msgspec
 
 from pgherd_instance.system import lock, whole_files
 from pgherd_instance.system.volume import VolumeLayout
-from pgjobs import UPGRADE, Goal, Phase, Report, annotation_of, earlier_reports, group_of
+from pgjobs import UPGRADE, Goal, Phase, Report, annotation_of, group_of
 from pgjobs.cutover import CutoverResult
 from pgjobs.values import format_time
 
@@ -53,7 +53,7 @@ def publish(layout: VolumeLayout, dcs: Dcs, kind: str, report: Report, *, stores
                 logger.warning("cannot store the report of the %s: %s", kind, error)
                 with contextlib.suppress(OSError):
                     _file(layout, kind).unlink()
-        dcs.annotate(annotation_of(kind), earlier_reports.encode(kind, report))
+        dcs.annotate(annotation_of(kind), msgspec.to_builtins(report))
 
 
 def report_switch(layout: VolumeLayout, dcs: Dcs, job: str, phase: Phase, message: str) -> None:
@@ -79,7 +79,7 @@ def publish_again(layout: VolumeLayout, dcs: Dcs, kind: str) -> None:
             return
         if group_of(kind) == UPGRADE and report.phase is Phase.READY:
             report = msgspec.structs.replace(report, phase=Phase.CHECK, message="the preparation was interrupted")
-        dcs.annotate(annotation_of(kind), earlier_reports.encode(kind, report))
+        dcs.annotate(annotation_of(kind), msgspec.to_builtins(report))
 
 
 @contextlib.contextmanager

@@ -23,7 +23,7 @@ from pgherd_instance.dcs import reports
 from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system import imports, lock, whole_files
-from pgjobs import HEARTBEAT, UPGRADE, Goal, Phase, Report, Request, earlier_reports, group_of
+from pgjobs import HEARTBEAT, UPGRADE, Goal, Phase, Report, Request, group_of
 from pgjobs.reporting import report_of
 
 if TYPE_CHECKING:
@@ -37,10 +37,7 @@ LONGEST_MESSAGE = 8000
 STOPS_WITHIN = 90.0
 """Seconds after the stop request within which the main program takes over, if it ever does."""
 GOAL_FILES = {Goal.PAUSE: "go", Goal.SWITCH: "held"}
-"""Files next to the lock that raise the goal of the running job.
-
-Operators of earlier versions create the second themselves.
-"""
+"""Files next to the lock that raise the goal of the running job."""
 HANDED_OVER = (Phase.STOP, Phase.RUN)
 
 
@@ -129,8 +126,7 @@ def change_goal(job: Job) -> bool:
         if request.goal is not Goal.CANCEL:
             reports.publish_again(job.layout, job.dcs, request.kind)
         return False
-    is_other = stored is not None and request.id not in ("", stored.id)
-    if stored is not None and is_other and not earlier_reports.is_about(stored, request.id, check=False):
+    if stored is not None and request.id not in ("", stored.id):
         return False
     if request.goal is Goal.CANCEL:
         os.kill(lock.holder(job.directory), signal.SIGTERM)
@@ -144,8 +140,7 @@ def submit(job: Job, job_type: JobType) -> bool:
     job_type.validate(job)
     stored = reports.read(job.layout, job.request.kind)
     if stored is not None and stored.phase.is_final:
-        # In earlier versions, a job has only the operation's name, which may have been used again.
-        if stored.id == job.request.id and _is_same(job.request, stored):
+        if _is_same(job.request, stored):
             reports.publish_again(job.layout, job.dcs, job.request.kind)
             return False
         lock.await_release(job.directory, seconds=5.0)  # the last job is exiting
@@ -190,7 +185,7 @@ def _make_room(job: Job) -> None:
 
 
 def _is_same(request: Request, report: Report) -> bool:
-    return bool(request.id) and earlier_reports.is_about(report, request.id, check=request.goal is Goal.CHECK)
+    return bool(request.id) and report.is_about(request.id, check=request.goal is Goal.CHECK)
 
 
 def _is_switching(job: Job) -> bool:

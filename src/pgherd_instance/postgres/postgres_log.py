@@ -1,4 +1,4 @@
-"""``postgres-log LINES``: print the end of the log files that PostgreSQL writes to the volume.
+"""``read-log``: returns the end of the log files that PostgreSQL writes to the volume.
 
 The container's log has only the messages from before the logging collector started. This works without a server.
 """
@@ -6,26 +6,15 @@ The container's log has only the messages from before the logging collector star
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from pgherd_instance.config.environment import parse
 from pgherd_instance.system import termination_log
 from pgherd_instance.system.errors import InstanceError
-from pgjobs import READ_LOG, Request, csv_log
+from pgjobs import Request, csv_log
 from pgjobs.csv_log import PIECE
 from pgjobs.queries import LogArguments
-
-_INVALID_COUNT = "the number of lines is '{}'. To fix: give a whole number"
-
-
-def main(arguments: Sequence[str]) -> int:
-    if arguments and not arguments[0].isdecimal():
-        raise InstanceError(_INVALID_COUNT.format(arguments[0]))
-    request = Request.of(READ_LOG, LogArguments(lines=int(arguments[0])) if arguments else LogArguments())
-    sys.stdout.writelines(f"{line}\n" for line in answer(request))
-    return 0
 
 
 def answer(request: Request) -> list[str]:
@@ -33,7 +22,7 @@ def answer(request: Request) -> list[str]:
     paths = parse(os.environ).paths
     count = request.arguments_as(LogArguments).lines
     if count < 0:
-        raise InstanceError(_INVALID_COUNT.format(count))
+        raise InstanceError(f"the number of lines is '{count}'. To fix: give a whole number")
     if not (entries := last_lines(paths.real(paths.pglog), count)):
         raise InstanceError(f"{paths.pglog} has no PostgreSQL log; with logging_collector off, it is in the pod's log")
     return "\n".join(entries).splitlines()

@@ -1,17 +1,9 @@
-"""``pgherd-slow AT SECONDS``: print this member's report as JSON. It reads only files, so it needs no server.
-
-``AT`` is a Unix timestamp, or ``now``. ``SECONDS`` is the length of the period to show. ``pgherd-slow incidents``
-prints a report that has only the incidents.
-"""
+"""``read-samples``: returns this member's report. It reads only files, so it needs no server."""
 
 from __future__ import annotations
 
 import os
-import sys
 import time
-from collections.abc import Sequence
-
-import msgspec
 
 from pgdiagnosis.frames import Frame
 from pgdiagnosis.own_statements import SUPERUSER
@@ -21,8 +13,7 @@ from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import crowding, files
 from pgherd_instance.sampler.history import settled
 from pgherd_instance.sampler.store import DAY, HOUR, Store
-from pgherd_instance.system.errors import InstanceError
-from pgjobs import READ_SAMPLES, Request
+from pgjobs import Request
 from pgjobs.queries import SamplesArguments
 
 SPACE_DAYS = 7
@@ -32,19 +23,6 @@ SPACE_DAYS = 7
 def own_store() -> Store:
     """Return the store of this pod."""
     return Store(files.lasting_directory(connection.data()), files.recent_directory(connection.patroni_file()))
-
-
-def main(arguments: Sequence[str]) -> int:
-    """Print the report. Raises InstanceError for invalid arguments."""
-    match arguments:
-        case ["incidents"]:
-            given = SamplesArguments()
-        case [at, seconds] if (at == "now" or at.isdecimal()) and seconds.isdecimal():
-            given = SamplesArguments(seconds=int(seconds), at=None if at == "now" else int(at))
-        case _:
-            raise InstanceError("usage: pgherd-slow now|TIMESTAMP SECONDS, or pgherd-slow incidents")
-    sys.stdout.buffer.write(msgspec.json.encode(answer(Request.of(READ_SAMPLES, given))))
-    return 0
 
 
 def answer(request: Request) -> Report:

@@ -44,7 +44,6 @@ SCRIPTS: Mapping[str, str] = {
     "read_diverged.sh": "read-diverged",
     "update_extensions.sh": "update-extensions",
     "job.sh": "job",
-    "transfer.sh": "transfer",
 }
 RESTORE = "restore_command.sh"
 FETCH = """grep -qs ^recovery_min_apply_delay postgresql.conf &&
@@ -216,10 +215,6 @@ def write_user_programs(environment: Environment, bin_dir: str) -> None:
     request = shlex.join([sys.executable, "-m", "pgherd_instance", "request-backup"])
     settings = {supervision.PATRONI_YML: str(paths.patroni_yml)}
     _program(paths.user_programs / "request-backup", f'exec {request} "$@"', settings)
-    slow = shlex.join([sys.executable, "-m", "pgherd_instance", "slow"])
-    _program(paths.user_programs / "pgherd-slow", f'exec {slow} "$@"', settings)
-    log = shlex.join([sys.executable, "-m", "pgherd_instance", "postgres-log"])
-    _program(paths.user_programs / "postgres-log", f'exec {log} "$@"')
     libpq = {
         "PGHOST": str(paths.sockets(environment.port)),
         "PGPORT": str(environment.port),

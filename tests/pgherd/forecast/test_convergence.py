@@ -55,7 +55,7 @@ def test_each_operation_ends(action: str) -> None:
 
 
 def test_the_upgrade_script_of_spilo_is_read_once() -> None:
-    report = {"operation": NAME, "phase": "run", "message": "it checks"}
+    report = {"id": NAME, "phase": "run", "message": "it checks"}
     works = LEADER.but(annotations={"pgherd.io/upgrade-script": json.dumps(report)})
     upgrade = operation("Upgrade", NAME, status=begun("check", "upgrade the primary"), to="18")
     result = ahead([works, REPLICA], spec=SPEC, was=WAS, extra=[upgrade])

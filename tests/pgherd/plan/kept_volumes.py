@@ -19,7 +19,7 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations import steps as of_operations
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply, Delete, PatchObject, RecreatePod, Step, Switchover
-from pgjobs import UPGRADE, Goal, Phase, Report, Request, earlier_reports
+from pgjobs import UPGRADE, Goal, Phase, Report, Request
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.plan.claims import claim
 from tests.pgherd.plan.upgrades import ANY
@@ -241,7 +241,7 @@ class Volumes:
 
     def _say(self, request: Request, reached: Phase) -> None:
         report = Report(id=request.id, goal=request.goal, phase=reached, message="message", at=self._stamp(self.now))
-        self.members[self.leader].report = json.dumps(earlier_reports.encode(UPGRADE, report))
+        self.members[self.leader].report = json.dumps(msgspec.to_builtins(report))
 
     # --- What the operator sees
 

@@ -18,5 +18,6 @@ IMPORT = operation("Import", status=RUNNING, id="abc", secretName="old")
 def reporting(one: One, phase: str, section: Any = SECTION, at: str = "11:59:50", **more: Any) -> One:
     parsed = Transfer.model_validate(section) if section else None
     token = request_of("Import", "abc", parsed, "uid-of-wish").token
-    report = {"token": token, "phase": phase, "message": "copying", "at": f"2026-03-02T{at}Z", **more}
+    report = {"id": token, "phase": phase, "message": "copying", "at": f"2026-03-02T{at}Z", **more}
+    report |= {"result": {"moved": report.pop("moved")}} if "moved" in report else {}
     return one.but(annotations={"pgherd.io/transfer": json.dumps(report)})

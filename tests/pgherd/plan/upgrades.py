@@ -38,8 +38,10 @@ def begun(*names: str, since: str = "11:59:50") -> dict[str, Any]:
 
 
 def says(member: One, phase: str, message: str, asked: str = NAME, **changes: Any) -> One:
-    """The member with a report."""
-    report = {"operation": asked, "phase": phase, "message": message}
+    """The member with a report. The suffixes ``-first`` and ``:copy`` of ``asked`` name a check and a copy."""
+    name, is_check = asked.removesuffix("-first"), asked.endswith("-first")
+    report = {"id": f"{name}/uid-of-{name.partition(':')[0]}", "phase": phase, "message": message}
+    report |= {"goal": "check"} if is_check else {}
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report)}, **changes)
 
 

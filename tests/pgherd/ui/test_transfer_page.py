@@ -18,7 +18,6 @@ from pgherd.ui.permissions import RIGHTS, Offers
 from pgherd.ui.rendering import TEMPLATES
 from pgjobs import Phase, Report
 from pgjobs.differences import Comparison, Difference
-from pgjobs.earlier_reports import NO_WAY_BACK
 from pgjobs.transfer import Stage, TransferRequest
 from pgjobs.transfer_progress import PAGE_SIZE, DatabaseProgress, Progress, TableProgress, Tables, TableState
 
@@ -27,11 +26,13 @@ AT = "2026-03-01T10:00:00Z"
 BEFORE, AFTER = ("start", "copy", "compare", "ready"), ("start", "copy", "compare", "ready", "switch", "switched")
 
 
-def state(phase: Phase, steps: tuple[str, ...], stage: str = "follow", message: str = "", way: str = "import") -> State:
+def state(
+    phase: Phase, steps: tuple[str, ...], stage: str = "follow", message: str = "", way: str = "import", **result: str
+) -> State:
     status = {"phase": "Running", "steps": [{"name": name, "startTime": AT} for name in steps]}
     operation = as_operation({"metadata": {"name": "one"}, "spec": {"arguments": {"id": "a"}}, "status": status})
     resource = {"metadata": {"name": "acid-a"}, "spec": {} if stage == "end" else {way: {"secretName": "old"}}}
-    report = Report(id="token", phase=phase, message=message)
+    report = Report(id="token", phase=phase, message=message, result=result)
     return State(resource, way, operation, (), TransferRequest(id="a", stage=Stage(stage)), "acid-a-0", report)
 
 
@@ -71,7 +72,7 @@ def large(name: str) -> Details:
         (state(Phase.START, BEFORE, "switch"), ["cancel"], "Ready"),
         (state(Phase.REFUSED, AFTER[:-1], "switch"), ["cancel", "switch"], "Ready"),
         (state(Phase.SWITCHED, AFTER, "switch"), ["back", "confirm"], "Confirm"),
-        (state(Phase.SWITCHED, AFTER, "switch", f"{NO_WAY_BACK}its slot was lost"), ["confirm"], "Confirm"),
+        (state(Phase.SWITCHED, AFTER, "switch", no_way_back="its slot was lost"), ["confirm"], "Confirm"),
         (state(Phase.START, BEFORE, "end"), [], "Ready"),
         (state(Phase.INTERRUPTED, BEFORE, "end"), ["abandon"], "Ready"),
     ],

@@ -70,7 +70,7 @@ def checked(root: Path, variables: dict[str, str], *majors: int) -> str:
     sandbox = probe(binaries(majors[0]), namespaces=False)
     for path in (root, *root.rglob("*")):
         sandbox.own(path)
-    command = [*sandbox.become, sandbox.python, "-m", "pgherd_instance", "check-extensions", *map(str, majors)]
+    command = [*sandbox.become, sandbox.python, "-m", "pgherd_instance", "check-image", *map(str, majors)]
     environment = {**variables, "PATH": "/usr/bin:/bin", "PYTHONPATH": sandbox.pythonpath}
     done = subprocess.run(command, env=environment, cwd=root, capture_output=True, text=True, check=False)
     message = (root / "dev/termination-log").read_text()

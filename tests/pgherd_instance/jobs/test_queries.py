@@ -1,4 +1,4 @@
-"""A query has the same answer through the job protocol and through the command of images of earlier versions."""
+"""Queries through the job protocol."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.system.paths import Paths
-from pgjobs import READ_ARCHIVE, READ_LOG, READ_SAMPLES, REQUEST_BACKUP, Answer, Request, earlier_queries
+from pgjobs import READ_ARCHIVE, READ_LOG, READ_SAMPLES, REQUEST_BACKUP, Answer, Request
 from tests.pgherd_instance.environments import common
 
 
@@ -37,35 +37,30 @@ def by_protocol(pod: Paths, request: Request) -> Answer:
     return msgspec.json.decode(run(pod, "job", stdin=msgspec.json.encode(request).decode()).stdout, type=Answer)
 
 
-def by_command(pod: Paths, request: Request) -> Answer:
-    program, *arguments = earlier_queries.command(request)
-    done = run(pod, program.removeprefix("pgherd-"), *arguments)
-    return earlier_queries.answer(request.kind, done.returncode, done.stdout, done.stderr)
-
-
 def test_the_log(pod: Paths) -> None:
     (pod.log / "postgresql-1.log").write_text("one\ntwo\nthree\n")
     request = Request(kind=READ_LOG, arguments={"lines": 2})
-    assert by_protocol(pod, request) == by_command(pod, request) == Answer(result=["two", "three"])
+    assert by_protocol(pod, request) == Answer(result=["two", "three"])
 
 
 def test_an_error_has_no_prefix_of_the_log(pod: Paths) -> None:
     request = Request(kind=READ_LOG, arguments={"lines": 2})
-    assert by_protocol(pod, request) == (answer := by_command(pod, request))
+    answer = by_protocol(pod, request)
     assert answer.error.startswith(f"{pod.pglog} has no PostgreSQL log")
 
 
 def test_a_backup_request(pod: Paths) -> None:
-    for name, ask in (("first", by_protocol), ("second", by_command)):
-        assert ask(pod, Request(kind=REQUEST_BACKUP, id=name)) == Answer()
-        assert archive_status.requested(pod.data) == name
+    assert by_protocol(pod, Request(kind=REQUEST_BACKUP, id="first")) == Answer()
+    assert archive_status.requested(pod.data) == "first"
+    assert run(pod, "request-backup", "second").returncode == 0
+    assert archive_status.requested(pod.data) == "second"
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("arguments", [{}, {"at": 1000, "seconds": 60}, {"seconds": 60}])
 def test_the_samples(pod: Paths, arguments: dict[str, int]) -> None:
     request = Request(kind=READ_SAMPLES, arguments=arguments)
-    assert by_protocol(pod, request) == (answer := by_command(pod, request))
+    answer = by_protocol(pod, request)
     assert (answer.error, type(answer.result)) == ("", dict)
 
 
@@ -74,4 +69,4 @@ def test_a_missing_archive(pod: Paths) -> None:
     pod.bin_dir("18").mkdir(parents=True)
     (pod.bin_dir("18") / "postgres").touch()
     request = Request(kind=READ_ARCHIVE)
-    assert by_protocol(pod, request) == by_command(pod, request) == Answer(error="no archive is configured")
+    assert by_protocol(pod, request) == Answer(error="no archive is configured")

@@ -19,7 +19,7 @@ data = Path(f"{os.environ.get('PGHERD_POD_ROOT', '')}{os.environ['PGROOT']}/data
 if int((data / "PG_VERSION").read_text()) >= int(version):
     sys.exit(0)
 environment = {name: value for name, value in os.environ.items() if name != "PGHERD_OPERATION"}
-command = [sys.executable, str(Path(__file__).with_name("engine.py")), sys.argv[1], "--no-way-back"]
+command = [sys.executable, str(Path(__file__).with_name("engine.py")), sys.argv[1]]
 if subprocess.run(command, env={**environment, "PGVERSION": version}, check=False).returncode:
     sys.exit(1)
 # The data is swapped while the pod's main program restarts, which ends every other process here.

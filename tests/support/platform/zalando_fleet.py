@@ -44,7 +44,7 @@ ln -sf "/usr/lib/locale/locale-archive.$release" /run/locale-archive
 exec /opt/pgherd/bin/python /spilo/launch.py "$@"
 END
 cd usr/local/bin
-rm check-extensions check-image patronictl pgarchive pgherd-slow postgres-log prove-backup read-archive request-backup
+rm check-image patronictl pgarchive prove-backup read-archive request-backup
 """
 ZALANDOS_DEFAULTS = {
     "kubernetes": {

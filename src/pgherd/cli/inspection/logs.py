@@ -28,10 +28,10 @@ from pgherd.client.views.log_lines import (
 from pgherd.client.views.members import NO_MEMBERS, Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.stopped import no_server
-from pgherd.errors import Forbidden, JobError, KubernetesError, PgherdError
+from pgherd.errors import Forbidden, JobError, KubernetesError, PgherdError, UnknownJob
 from pgherd.kube.client import LogOptions
 from pgherd.kube.execute import Command, execute
-from pgherd.kube.jobs import CONTAINER, query
+from pgherd.kube.jobs import CONTAINER, submit
 from pgherd.kube.resources import PODS
 from pgjobs import READ_LOG, Request, csv_log
 from pgjobs.queries import LogArguments
@@ -96,10 +96,10 @@ async def _postgres_log(session: Session, pod: str, count: int) -> list[str]:
     """Ask the pod's program, or else read the files. Spilo has no such program. Raises KubernetesError, JobError."""
     ref = PODS.at(session.namespace, pod)
     try:
-        return list(await query(session.kube, ref, Request.of(READ_LOG, LogArguments(lines=count)), reads=True))
+        return list(await submit(session.kube, ref, Request.of(READ_LOG, LogArguments(lines=count)), reads=True))
     except Forbidden:
         raise
-    except KubernetesError:
+    except (KubernetesError, UnknownJob):
         done = await execute(session.kube, ref, Command(["sh", "-c", END_OF_FILES], CONTAINER, reads=True))
     if not (entries := list(csv_log.entries(done.stdout.decode("utf-8", "replace")))):
         raise JobError("the volume has no PostgreSQL log; with logging_collector off, it is in the pod's log")

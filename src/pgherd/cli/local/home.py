@@ -32,7 +32,7 @@ IMAGES = {
         "command": ["{python}", "-m", "pgherd_instance"],
         "programs": {
             program: ["{python}", "-m", "pgherd_instance", program]
-            for program in ("prove-backup", "read-archive", "check-image", "check-extensions")
+            for program in ("prove-backup", "read-archive", "check-image")
         },
         "packages": [{"kind": "postgresql", "major_from": {"env": ["PGVERSION"], "default": 18}}],
         "hosts": ["CLONE_HOST", "STANDBY_HOST"],

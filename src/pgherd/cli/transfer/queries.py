@@ -25,8 +25,8 @@ from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgherd.kube.resources import PODS
-from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER, earlier_reports
-from pgjobs.transfer import CompareResult, Stage, TransferRequest
+from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER
+from pgjobs.transfer import CheckResult, CompareResult, Stage, TransferRequest
 
 CHECKED_WITHIN = 600.0
 """Seconds. It is fixed, because the check grows with the schema and not with the rows."""
@@ -55,7 +55,7 @@ async def check(
     request = request_for(state.direction, state.request.id, section)
     request = msgspec.structs.replace(request, stage=Stage.FOLLOW)
     arguments = arguments_of(request, session.namespace, state.name, url, apps)
-    result = earlier_reports.check_result(await _submit(session, state, CHECK_TRANSFER, arguments, CHECKED_WITHIN))
+    result = msgspec.convert(await _submit(session, state, CHECK_TRANSFER, arguments, CHECKED_WITHIN), CheckResult)
     route = redirect.Route.of(state.direction, session.namespace, state.name, url, result.databases)
     found = applications.review(apps if route.databases else (), route, state.name, result.staying)
     notes = [*result.notes, *found.notes, *([NOT_COMPARED] if result.differences is None else [])]

@@ -29,7 +29,7 @@ from pgherd.client.views.overview import find
 from pgherd.errors import Forbidden, JobError, KubernetesError, PgherdError, UnknownJob
 from pgherd.facts.objects.pods import Pod
 from pgherd.kube.execute import Command, execute
-from pgherd.kube.jobs import query, submit
+from pgherd.kube.jobs import submit
 from pgherd.kube.resources import PODS
 from pgjobs import READ_ARCHIVE, Request
 from pgjobs.queries import ArchiveEntry
@@ -208,7 +208,7 @@ async def _of_all_versions(session: Session, pod: str) -> Sequence[ArchiveEntry]
     """Empty if the image cannot list them."""
     request = Request(kind=READ_ARCHIVE)
     try:
-        return list(await query(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True))
+        return list(await submit(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True))
     except Forbidden:
         raise
     except (KubernetesError, JobError):

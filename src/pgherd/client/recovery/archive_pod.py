@@ -19,8 +19,8 @@ from pgherd.errors import KubernetesError, NotFound, PgherdError
 from pgherd.facts.objects.pods import Pod, troubles
 from pgherd.kube.client import LogOptions
 from pgherd.kube.resources import PODS, POSTGRESQLS, STATEFUL_SETS
-from pgjobs import READ_ARCHIVE, Request, earlier_queries
-from pgjobs.queries import ArchiveArguments, ArchiveEntry
+from pgjobs import READ_ARCHIVE
+from pgjobs.queries import ArchiveEntry
 
 READER = "archive"
 """The name of the container."""
@@ -53,8 +53,8 @@ async def read_archives(
         owner = await session.kube.get(POSTGRESQLS.at(session.namespace, name))
         owned = {"apiVersion": "acid.zalan.do/v1", "kind": POSTGRESQLS.kind, "name": name, "uid": owner.metadata.uid}
         metadata["ownerReferences"] = [owned]
-    # A pod has no standard input, and its image may be of any release.
-    command = earlier_queries.command(Request.of(READ_ARCHIVE, ArchiveArguments(deleted=deleted or earlier, copy=copy)))
+    # A pod has no standard input for a request.
+    command = [READ_ARCHIVE, *(["--deleted"] if deleted or earlier else []), *(["--copy"] if copy else [])]
     template = members["template"]["spec"]
     manifest = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec(template, command)}
     await session.kube.create(PODS, manifest)
@@ -64,10 +64,16 @@ async def read_archives(
     finally:
         await session.kube.delete(PODS.at(session.namespace, reader), grace=0)
     if _exit_code(ended) != 0:
-        reason = earlier_queries.error_in(last) or "; ".join(troubles(ended)) or ended.status.message
+        reason = _error_in(last) or "; ".join(troubles(ended)) or ended.status.message
         raise PgherdError(f"the archive of {name} cannot be read: {reason}")
     archives: list[ArchiveEntry] = json.loads(last)
     return archives
+
+
+def _error_in(log: str) -> str:
+    """Return the message with which the pod's program has failed; empty if it logged none."""
+    _, found, message = log.rpartition("ERROR root: ")
+    return message.strip() if found else ""
 
 
 def pod_metadata(members: Mapping[str, Any]) -> dict[str, Any]:

@@ -21,7 +21,6 @@ from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.reports.jobs import job_report
 from pgherd.plan.operations import transfer
 from pgjobs import TRANSFER, Phase, Report
-from pgjobs.earlier_reports import transfer_result
 from pgjobs.keys import TRANSFER_COMPLETED
 from pgjobs.transfer import Stage, TransferRequest, TransferResult
 
@@ -78,7 +77,7 @@ class State:
     @property
     def reported(self) -> TransferResult:
         """The facts in the report. Without a report, all are unknown."""
-        return transfer_result(self.report) if self.report is not None else TransferResult()
+        return self.report.result_as(TransferResult) if self.report is not None else TransferResult()
 
     @property
     def phase(self) -> Phase | None:

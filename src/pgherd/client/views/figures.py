@@ -28,7 +28,7 @@ from pgherd.facts.reports.slowness import slowness
 from pgherd.facts.reports.usage import Usage, usage
 from pgherd.facts.volumes.member_volumes import MemberVolumes
 from pgherd.facts.volumes.volume_kinds import WAL
-from pgherd.kube.jobs import query
+from pgherd.kube.jobs import submit
 from pgherd.kube.resources import CLAIMS, PODS
 from pgherd.patroni.answers import view_of_pods
 from pgherd.plan.volumes.growth import LARGER
@@ -101,7 +101,7 @@ async def read_statement(session: Session, name: str, key: str, question: Questi
 
 async def _ask(session: Session, pod: str, arguments: SamplesArguments) -> Report:
     request = Request.of(READ_SAMPLES, arguments)
-    result = await query(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True)
+    result = await submit(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True)
     try:
         return msgspec.convert(result, Report, str_keys=True)
     except msgspec.ValidationError as error:

@@ -39,7 +39,7 @@ from pgherd.facts.memory_kills import REPORTED_FOR, memory_kills
 from pgherd.facts.objects.pods import Pod
 from pgherd.history import sentences
 from pgherd.history.ledger import Entry, Origin
-from pgherd.kube.jobs import query
+from pgherd.kube.jobs import submit
 from pgherd.kube.resources import PODS
 from pgherd.observe.history import read_history
 from pgjobs import READ_SAMPLES, Request
@@ -143,7 +143,7 @@ async def _reports(session: Session, pods: Sequence[str], arguments: SamplesArgu
     async def ask(pod: str) -> Report | None:
         request = Request.of(READ_SAMPLES, arguments)
         try:
-            result = await query(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True)
+            result = await submit(session.kube, PODS.at(session.namespace, pod), request, timeout=TIMEOUT, reads=True)
             return msgspec.convert(result, Report, str_keys=True)
         except Forbidden:
             raise

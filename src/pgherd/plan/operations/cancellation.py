@@ -19,11 +19,11 @@ from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.objects.view import View
 from pgherd.fields.operation_stages import StageName
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.operations.pod_job import SILENT_FOR, is_silent, only_checks
+from pgherd.plan.operations.pod_job import is_silent, only_checks
 from pgherd.plan.operations.progress import RECHECK
 from pgherd.plan.operations.steps import GiveUp, ReleaseOperation
 from pgherd.plan.steps import PatchObject, Step, Wait
-from pgjobs import UPGRADE, Goal, Phase, Report, Request, annotation_of, earlier_reports
+from pgjobs import UPGRADE, Goal, Phase, Report, Request, annotation_of
 
 SHOWN_FOR = timedelta(seconds=2)
 """A deleted operation stays this long after its end, so that a command that follows it reads the result."""
@@ -95,7 +95,7 @@ def _release_when_done(cluster: Cluster, operation: PostgresOperation, stray: Se
 
 
 def _preparing_job(member: Instance) -> Report | None:
-    report = earlier_reports.decode(member.annotations.get(annotation_of(UPGRADE), ""))
+    report = Report.parse(member.annotations.get(annotation_of(UPGRADE), ""))
     is_reachable = member.running and not member.lost and not member.terminating
     return report if is_reachable and report is not None and report.phase in (Phase.CHECK, Phase.READY) else None
 
@@ -104,16 +104,11 @@ def _is_stray(cluster: Cluster, report: Report, continuing: Sequence[PostgresOpe
     """True if the job still works for an operation that has ended. A job that a user has started by hand has none."""
     if any(_belongs_to(report, operation) for operation in continuing):
         return False
-    if "/" in report.id:
-        return not is_silent(cluster, report)
-    # A pod before 0.2.0 reports only the operation's name, and has no heartbeat.
-    ended = (one for one in cluster.observed.operations or () if _belongs_to(report, one))
-    return any(_time_since_end(cluster, one) < SILENT_FOR for one in ended)
+    return "/" in report.id and not is_silent(cluster, report)
 
 
 def _belongs_to(report: Report, operation: PostgresOperation) -> bool:
-    uid, name = report.id.partition("/")[2], operation.metadata.name
-    return uid == operation.metadata.uid if uid else _operation_name(report) in (name, f"{name}{earlier_reports.FIRST}")
+    return report.id.partition("/")[2] == operation.metadata.uid
 
 
 def _operation_name(report: Report) -> str:

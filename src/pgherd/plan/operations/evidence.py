@@ -13,7 +13,7 @@ from pgjobs import Report
 
 
 def of_job(cluster: Cluster, member: Instance | None, report: Report | None) -> str:
-    """Return the time of the job's report. Spilo and pods before 0.2.0 have no heartbeat, so their container counts."""
+    """Return the time of the job's report. Spilo has no heartbeat, so its container counts."""
     if member is None or report is None:
         return ""
     if report.goal is not None:

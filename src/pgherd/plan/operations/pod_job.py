@@ -15,7 +15,7 @@ from pgjobs import HEARTBEAT, UPGRADE, Report
 
 ACKNOWLEDGED_WITHIN, SILENT_FOR = timedelta(seconds=30), timedelta(seconds=3 * HEARTBEAT)
 ASKED_AGAIN_AFTER = timedelta(minutes=10)
-"""Replaces :data:`SILENT_FOR` for the upgrades and restores of pods of earlier versions, which have no heartbeat."""
+"""Replaces :data:`SILENT_FOR` for Spilo, which has no heartbeat."""
 S = TypeVar("S", bound=PodStep)
 
 

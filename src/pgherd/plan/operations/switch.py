@@ -1,7 +1,7 @@
 """The three stages that upgrades, restores and rollbacks share. A *switch* replaces the cluster's data.
 
 Invariant: a job stops the server only after the stage ``Switching`` is recorded. Until then, a cancellation leaves the
-cluster as it was. Spilo and pods before 0.2.0 do not wait for that, so their reports advance the stage too.
+cluster as it was. Spilo does not wait for that, so its reports advance the stage too.
 
 The system identifier in Patroni's store decides a switch that has lost its member. That member writes the identifier
 only while Patroni is paused. So once the pause has ended, the identifier is final, and a failover cannot overtake it.
@@ -78,7 +78,7 @@ class Switch:
 
     @cached_property
     def report(self) -> Report | None:
-        """A pod of Spilo or of an earlier version loses its report when it is replaced, and so does a new volume."""
+        """A pod of Spilo loses its report when it is replaced, and so does a new volume."""
         return report_on(self.cluster, self.operation, self.begun, check=self.is_check or only_checks(self.operation))
 
     @property

@@ -36,9 +36,8 @@ from pgherd.plan.steps import Step
 from pgjobs import TRANSFER, Report
 from pgjobs import Phase as JobPhase
 from pgjobs.differences import unaccepted
-from pgjobs.earlier_reports import transfer_result
 from pgjobs.keys import TRANSFER_ABANDONED, TRANSFER_COMPLETED, TRANSFER_ID, TRANSFER_MOVED
-from pgjobs.transfer import Stage, TransferRequest
+from pgjobs.transfer import Stage, TransferRequest, TransferResult
 
 ACTIONS = ("Import", "Export")
 STEPS = (JobPhase.START, JobPhase.COPY, JobPhase.COMPARE, JobPhase.READY, JobPhase.SWITCH)
@@ -224,7 +223,7 @@ def _message(report: Report, request: TransferRequest) -> str:
     """Add to the report what users of the manifest see nowhere else."""
     direction = request.direction
     sentences = [report.message]
-    result = transfer_result(report)
+    result = report.result_as(TransferResult)
     if moved := result.moved:
         for name in (entry.partition("=")[0] for entry in request.databases):
             if name not in moved:
@@ -283,7 +282,7 @@ def before_deletion(observed: Observed) -> Iterator[Step]:
 
 def _follow_writes(cluster: Cluster, operation: PostgresOperation, report: Report, secret: str) -> Progress | None:
     """Redirect the applications before the status shows that the writes have moved, or that the transfer has ended."""
-    moved = transfer_result(report).moved
+    moved = report.result_as(TransferResult).moved
     redirect = RedirectSecrets(
         reason=report.message,
         namespace=operation.metadata.namespace,
@@ -315,7 +314,11 @@ def _ended(cluster: Cluster, operation: PostgresOperation, report: Report) -> Pr
                 TRANSFER_COMPLETED.format(direction): operation.metadata.name,
                 TRANSFER_MOVED.format(direction): _subject(section),
             }
-    elif report.phase is JobPhase.CANCELLED and transfer_result(report).moved is None and operation.step(SWITCHED):
+    elif (
+        report.phase is JobPhase.CANCELLED
+        and report.result_as(TransferResult).moved is None
+        and operation.step(SWITCHED)
+    ):
         # A previous worker cleaned up, and was replaced before its report arrived.
         progress = succeeded("complete" if has_switched(operation) else "returned to the source")
     elif report.phase is JobPhase.CANCELLED:

@@ -52,7 +52,13 @@ def test_a_logical_upgrade_switches_when_replicas_are_ready_and_the_window_is_op
 
 @pytest.mark.parametrize(("at", "phase"), [("11:59:55", "Running"), ("11:58:00", "Failed")])
 def test_a_job_that_falls_behind_as_the_switch_begins_goes_on_while_it_reports(at: str, phase: str) -> None:
-    report = {"id": NAME, "goal": "prepare", "phase": "check", "message": "9 MiB left", "at": f"2026-03-02T{at}Z"}
+    report = {
+        "id": f"{NAME}/uid-of-{NAME}",
+        "goal": "prepare",
+        "phase": "check",
+        "message": "9 MiB left",
+        "at": f"2026-03-02T{at}Z",
+    }
     behind = LEADER.but(annotations={"pgherd.io/upgrade": json.dumps(report)})
     written = logical([behind, REPLICA], begun("check", "upgrade the primary"))
     assert any(line.startswith(f"set the phase to {phase}") for line in written)

@@ -34,13 +34,14 @@ def begun(*names: str, since: str = "11:59:50") -> dict[str, Any]:
 
 
 def says(member: One, phase: str, message: str = "", **changes: Any) -> One:
-    report = {"operation": NAME, "phase": phase, "message": message}
+    report = {"id": JOB, "phase": phase, "message": message}
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report)}, **changes)
 
 
 FIRST, SECOND = "restore beside the present data", "exchange the data"
 
 
+JOB = f"{NAME}/uid-of-{NAME}"
 DOWN = REPLICA.but(state="start failed", tags={"start_failed": "no such library"})
 FIND, ALONE, LEADS = "find the member with the last rows", "restore while no server runs", "the restored data lead"
 
@@ -60,14 +61,14 @@ def test_if_no_server_starts_the_member_with_the_latest_rows_restores() -> None:
 
 @pytest.mark.parametrize(("at", "phase"), [("11:59:55", "Running"), ("11:58:00", "Failed")])
 def test_a_member_may_search_its_wal_for_as_long_as_it_reports(at: str, phase: str) -> None:
-    report = {"id": NAME, "goal": "check", "phase": "check", "at": f"2026-03-02T{at}Z"}
+    report = {"id": JOB, "goal": "check", "phase": "check", "at": f"2026-03-02T{at}Z"}
     searching = DOWN.but(annotations={"pgherd.io/upgrade": json.dumps(report)})
     assert phase in steps([ends(DOWN, "1"), searching], begun(FIND, since="11:30:00"))[0]
 
 
 def ends(member: One, wal: str) -> One:
     """Return a member that has reported the end of its data."""
-    report = {"operation": f"{NAME}-first", "phase": "done", "message": "nothing is in the way", "wal": wal}
+    report = {"id": JOB, "goal": "check", "phase": "done", "message": "nothing is in the way", "result": {"wal": wal}}
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report)})
 
 
@@ -79,7 +80,7 @@ def test_without_a_running_container_a_restore_to_a_new_cluster_is_suggested() -
 
 def prepared(member: One, identifier: str = "8") -> One:
     """Return a member that has reported that the restored data is ready."""
-    report = {"operation": NAME, "phase": "ready", "message": "the data is ready"}
+    report = {"id": JOB, "phase": "ready", "message": "the data is ready"}
     kept = {"version": "18", "identifier": identifier}
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report), "pgherd.io/former-data": json.dumps(kept)})
 

@@ -153,7 +153,7 @@ def test_progress_is_read_from_the_pods(members: list[One], status: Mapping[str,
     ("result", "shown"), [({"progress": "true"}, "12 tables"), ({}, "statistics and extensions follow")]
 )
 def test_the_last_step_shows_its_progress_if_the_pod_reports_any(result, shown):
-    report = {"operation": NAME, "phase": "run", "message": "12 tables", "result": result}
+    report = {"id": f"{NAME}/uid-of-{NAME}", "phase": "run", "message": "12 tables", "result": result}
     leader = LEADER.but(version="18", annotations={"pgherd.io/upgrade": json.dumps(report)})
     made = steps([leader, REPLICA.but(version="18")], begun("check", "upgrade the primary", "members follow"))
     assert made == [write("Running", f"PostgreSQL 18 is running; {shown}")]
@@ -168,7 +168,7 @@ def test_a_member_that_waits_for_the_poolers_is_released() -> None:
 
 def test_a_script_that_reports_nothing_is_polled_in_each_pass() -> None:
     """With Spilo, new members copy with the binaries of PGVERSION, so it must match the data."""
-    report = {"operation": NAME, "phase": "run", "message": "it checks"}
+    report = {"id": NAME, "phase": "run", "message": "it checks"}
     works = LEADER.but(annotations={"pgherd.io/upgrade-script": json.dumps(report)})
     asked = f"read the upgrade progress of {ZERO} (PostgresOperation {NAME} waits for it)"
     status = begun("check", "upgrade the primary")

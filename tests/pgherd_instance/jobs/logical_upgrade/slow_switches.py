@@ -9,7 +9,7 @@ import signal
 from collections.abc import Iterator
 
 from pgherd_instance.system import processes
-from tests.pgherd_instance.jobs.upgrade.upgrades import LOGICAL, TARGET, cluster, report
+from tests.pgherd_instance.jobs.upgrade.upgrades import LOGICAL, TARGET, cluster, job_program, report
 from tests.pgherd_instance.pods import Pod, Pods, wait
 
 
@@ -31,7 +31,7 @@ def reaches(pods: Pods, pod: Pod, phase: str) -> None:
 
 
 def begin(pod: Pod, option: str) -> None:
-    pod.begin(f"PGVERSION={TARGET}", "python3", f"{pod.root}/scripts/inplace_upgrade.py", "1", option, "--wait")
+    pod.begin(f"PGVERSION={TARGET}", *job_program(pod), "1", option, "--wait")
 
 
 def prepared(pods: Pods, scope: str, table: str) -> Pod:

@@ -35,6 +35,7 @@ from tests.pgherd_instance.jobs.upgrade.upgrades import (
     dying,
     follows,
     is_sound,
+    job_program,
     report,
     serves,
     survives,
@@ -88,7 +89,7 @@ class Writer:
 def is_ready(pods: Pods, pod: Pod, operation: str = "follow") -> bool:
     """True if the preparation is ready. Raises AssertionError with the reason if it has failed."""
     state = report(pods, pod)
-    if state.get("operation") != operation:
+    if state.get("id") != operation:
         return False
     assert state["phase"] != "failed", state["message"]
     return bool(state["phase"] == "ready")
@@ -129,7 +130,7 @@ def prepare_both(pods: Pods, made: list[Pod]) -> None:
     number = secrets.token_hex(4)
     for pod, option in ((first, "--logical"), (second, "--copy")):
         variables = (f"PGVERSION={TARGET}", f"PGHERD_OPERATION={number}")
-        pod.begin(*variables, "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", option, "--wait")
+        pod.begin(*variables, *job_program(pod), "2", option, "--wait")
         wait(f"{pod.name} has it", lambda pod=pod: is_ready(pods, pod, number), *made)
 
 
@@ -274,7 +275,7 @@ def check_a_change_that_cannot_be_applied(pods: Pods, pod: Pod) -> None:
     # No event trigger fires, and this rollback may undo any change of the schema. So only the failing row stops it.
     pod.sql("SET event_triggers = off", "ALTER TABLE written ADD more int DEFAULT 1")
     pod.sql("INSERT INTO written DEFAULT VALUES")
-    back = pod.begin(f"PGVERSION={TARGET}", "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", "--back")
+    back = pod.begin(f"PGVERSION={TARGET}", *job_program(pod), "2", "--back")
     wait("the rollback waits", lambda: "applying the last changes" in report(pods, pod)["message"], pod)
     # The rollback does not report its checks. If none falls into this time, the test passes without meeting the case.
     time.sleep(4 * preparation.PAUSE)
@@ -304,7 +305,7 @@ def test_a_rollback_loses_no_row_after_the_publication_was_dropped(pods: Pods, w
         pod.sql(*skip_a_row)
         upgrade(pod, 1, "--back")
     else:
-        back = pod.begin("python3", f"{pod.root}/scripts/inplace_upgrade.py", "1", "--back", "--wait")
+        back = pod.begin(*job_program(pod), "1", "--back", "--wait")
         wait("it waits for the poolers", lambda: report(pods, pod)["phase"] == "stop", pod)
         pod.sql(*skip_a_row)
         pod.run("touch", str(pod.data.with_name("upgrade") / "held"))
@@ -339,8 +340,7 @@ def test_a_preparation_that_dies_leaves_nothing(pods: Pods) -> None:
     with psycopg.connect(conninfo, password=pod.variables["PGPASSWORD_SUPERUSER"]) as session:
         # A slot begins when the transactions that are open have ended.
         session.execute("INSERT INTO before VALUES (0, 'open')")
-        script = f"{pod.root}/scripts/inplace_upgrade.py"
-        preparation = pod.begin(f"PGVERSION={TARGET}", "python3", script, "1", "--logical")
+        preparation = pod.begin(f"PGVERSION={TARGET}", *job_program(pod), "1", "--logical")
         triggers = "SELECT count(*) FROM pg_event_trigger"
         wait("it waits", lambda: preparation.poll() is not None or pod.sql(triggers) == "2", pod)
         assert preparation.poll() is None, report(pods, pod)
@@ -385,7 +385,7 @@ def test_changes_that_are_not_replicated_are_not_lost(pods: Pods, made: str, com
     (pod,) = cluster(pods, f"more{len(made)}", 1, SPILO_CONFIGURATION=json.dumps(configuration))
     pod.sql("DROP TABLE scratch")
     variables = (f"PGVERSION={TARGET}", "PGHERD_OPERATION=follow")
-    pod.begin(*variables, "python3", f"{pod.root}/scripts/inplace_upgrade.py", "1", "--logical", "--wait")
+    pod.begin(*variables, *job_program(pod), "1", "--logical", "--wait")
     wait("it follows", lambda: is_ready(pods, pod), pod)
     pod.sql(made)
     upgrade(pod, 1, "--go")
@@ -408,7 +408,7 @@ def test_the_upgrade_is_abandoned_when_the_volume_fills(pods: Pods) -> None:
         pod.start()
         wait("it leads", pod.is_primary, pod)
         variables = (f"PGVERSION={TARGET}", "PGHERD_OPERATION=follow")
-        pod.begin(*variables, "python3", f"{pod.root}/scripts/inplace_upgrade.py", "1", "--logical", "--wait")
+        pod.begin(*variables, *job_program(pod), "1", "--logical", "--wait")
         wait("it follows", lambda: is_ready(pods, pod), pod)
         fill(pod, 150 << 20)
         wait("it is given up", lambda: report(pods, pod)["phase"] == "failed", pod)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pgarchive.archive import backups, open_archive
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
-from tests.pgherd_instance.jobs.upgrade.upgrades import archives
+from tests.pgherd_instance.jobs.upgrade.upgrades import archives, job_program
 from tests.pgherd_instance.pods import Pod, Pods, wait
 
 MAJOR = 18
@@ -37,8 +37,7 @@ def spoiled(pod: Pod) -> str:
 
 
 def restore_to(pod: Pod, moment: str, members: int = 1, *options: str) -> None:
-    program = f"{pod.root}/scripts/inplace_upgrade.py"
-    pod.run(f"PGVERSION={MAJOR}", "python3", program, str(members), "--past", moment, *options)
+    pod.run(f"PGVERSION={MAJOR}", *job_program(pod), str(members), "--past", moment, *options)
 
 
 def rows(pod: Pod) -> str:

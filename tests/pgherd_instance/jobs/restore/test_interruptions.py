@@ -10,7 +10,7 @@ import pytest
 from pgarchive.restore.restore import MARK
 from pgherd_instance.system.volume import REPLAYING, VolumeLayout
 from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, restore_to, rows, spoiled
-from tests.pgherd_instance.jobs.upgrade.upgrades import report, restarted
+from tests.pgherd_instance.jobs.upgrade.upgrades import job_program, report, restarted
 from tests.pgherd_instance.pods import Pods, wait
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
@@ -33,8 +33,7 @@ def test_an_outage_and_a_restart_repeat_nothing(pods: Pods) -> None:
     settings = layout.new / "postgresql.auto.conf"
     usual = settings.read_text()
     settings.write_text(f"{usual}recovery_min_apply_delay = '1h'\n")
-    script = f"{pod.root}/scripts/inplace_upgrade.py"
-    job = pod.begin(f"PGVERSION={MAJOR}", "python3", script, "1", "--past", moment)
+    job = pod.begin(f"PGVERSION={MAJOR}", *job_program(pod), "1", "--past", moment)
     wait("it replays", lambda: (layout.new / "postmaster.pid").exists(), pod)
     pod.end()
     job.wait()

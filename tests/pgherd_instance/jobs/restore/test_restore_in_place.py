@@ -14,7 +14,7 @@ from pgarchive.archive import backups, open_archive, read_contents
 from pgarchive.choose import Target, all_windows, choose
 from pgarchive.history import Switch, SwitchKind
 from tests.pgherd_instance.jobs.restore.restores import MAJOR, archived, damage, name_data, restore_to, rows, spoiled
-from tests.pgherd_instance.jobs.upgrade.upgrades import archives, dying, report, restarted
+from tests.pgherd_instance.jobs.upgrade.upgrades import archives, dying, job_program, report, restarted
 from tests.pgherd_instance.pods import Pods, wait
 
 pytestmark = [pytest.mark.cluster, pytest.mark.usefixtures("with_sampler")]
@@ -97,7 +97,7 @@ def test_restore_while_no_server_starts(pods: Pods) -> None:
 
     for pod in both:
         restore_to(pod, moment, 2, "--no-server", "--check")
-    ends = [report(pods, pod)["wal"] for pod in both]
+    ends = [report(pods, pod)["result"]["wal"] for pod in both]
     assert ends[0] >= ends[1] > f"{1:08X}{0:016X}"
     restore_to(first, moment, 2, "--no-server")
     assert report(pods, first)["phase"] == "ready", report(pods, first)
@@ -117,7 +117,7 @@ def test_restore_while_no_server_starts(pods: Pods) -> None:
     wait("the replica follows", lambda: second.is_streaming() and rows(second) == "0", *both)
     assert (spare / "global/pg_control").exists()
     for pod in both:
-        pod.run(f"PGVERSION={MAJOR}", "python3", f"{pod.root}/scripts/inplace_upgrade.py", "2", "--confirm")
+        pod.run(f"PGVERSION={MAJOR}", *job_program(pod), "2", "--confirm")
         assert report(pods, pod, "former-data") == {}
     assert not spare.exists()
 

@@ -58,9 +58,15 @@ def cluster(
     return made
 
 
+def job_program(pod: Pod) -> tuple[str, ...]:
+    """Return the command that runs a job in the foreground. Its arguments are described in that file."""
+    return pod.sandbox.python, "-P", str(Path(__file__).parents[1] / "foreground_job.py")
+
+
 def upgrade(pod: Pod, members: int, *options: str, target: int = TARGET) -> str:
-    """Run the upgrade as the operator does, and return its error output."""
-    command = ["python3", f"{pod.root}/scripts/inplace_upgrade.py", str(members), *options]
+    """Run the job, and return its error output. Without options, Spilo's interface runs it."""
+    program = job_program(pod) if options else ("python3", f"{pod.root}/scripts/inplace_upgrade.py")
+    command = [*program, str(members), *options]
     try:
         return pod.run(f"PGVERSION={target}", *command)
     except subprocess.CalledProcessError as error:

@@ -17,7 +17,7 @@ import psycopg
 import pytest
 
 from pgherd.act.waiting import STOPS_WITHIN
-from pgjobs import UPGRADE, Phase, annotation_of, earlier_reports
+from pgjobs import UPGRADE, Phase, Report, annotation_of
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.kube.operation_objects import ask, begin, ended
 from tests.support.platform.clusters import Cluster, example
@@ -179,9 +179,7 @@ def test_no_client_reaches_the_old_server_during_a_slow_last_checkpoint(new_clus
     primary = cluster.primary()
 
     def waits_for_poolers():
-        report = earlier_reports.decode(
-            cluster.pods()[primary]["metadata"]["annotations"].get(annotation_of(UPGRADE), "")
-        )
+        report = Report.parse(cluster.pods()[primary]["metadata"]["annotations"].get(annotation_of(UPGRADE), ""))
         return report is not None and report.phase is Phase.STOP
 
     with cluster.connect(cluster.service_address("-pooler"), user="app_user", database="app") as session:

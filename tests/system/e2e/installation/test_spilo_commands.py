@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd.act.earlier_pods import AS_POSTGRES, BACK_UP
+from pgherd.act.spilo import AS_POSTGRES, BACK_UP
 from pgherd.facts.volumes.volume_layout import VolumeLayout
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.platform.clusters import Cluster
@@ -19,8 +19,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processe
 
 # The second part gives envdir's absolute paths the pod's root, which a container would do.
 ONLY_SPILOS_PROGRAMS = """
-cd "${PGHERD_POD_ROOT:?}" && rm scripts/job.sh scripts/transfer.sh && cd usr/bin &&
-rm -f pgarchive postgres-log read-archive request-backup pgherd-slow &&
+cd "${PGHERD_POD_ROOT:?}" && rm scripts/job.sh && cd usr/bin &&
+rm -f pgarchive read-archive request-backup &&
 sed -i 's|"$1"/\\*|"$PGHERD_POD_ROOT${1#$PGHERD_POD_ROOT}"/*|' envdir
 """
 

@@ -39,7 +39,6 @@ from pgherd_instance.jobs.transfer.worker.observer import Observation, Observer
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
 from pgjobs.differences import Difference
-from pgjobs.earlier_reports import NO_WAY_BACK
 from pgjobs.transfer import Stage
 
 logger = logging.getLogger(__name__)
@@ -266,7 +265,7 @@ class Worker:
         if self._stray_search.is_due:
             with self._stray_search.attempt():
                 self._stray_writes = stray_writes.find(links, self._accepted)
-        outlook = f"{NO_WAY_BACK}{reason}" if reason else f"{self._transfer.source} follows it"
+        outlook = f"there is no way back: {reason}" if reason else f"{self._transfer.source} follows it"
         message = f"{self._transfer.target} takes the writes{self._pause_note(Decision.SWITCHED)}; {outlook}"
         return Report(Phase.SWITCHED, message + stray_writes.warning(self._stray_writes), no_way_back=reason)
 
