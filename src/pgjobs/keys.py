@@ -415,12 +415,6 @@ VOLUME_ASKED = _annotation(
     "pgherd.io/volume-asked", _CLAIM, _OPERATOR, "The time at which the operator observed that AWS modifies the volume."
 )
 NO_DATA = _annotation("pgherd.io/no-data", _STATEFULSET, _OPERATOR, "No member has had data yet.")
-DATA_GONE = _annotation(
-    "pgherd.io/data-gone",
-    _MEMBER,
-    _OPERATOR,
-    "No volume has the cluster's data. Until then, an empty member of 0.3.0 waits for another one.",
-)
 
 # Elections and Patroni's store
 

@@ -17,8 +17,6 @@ EXCEPTIONS = {
     ("docs/reference/minor-update-details.md", "name only the version that took each backup"),
     ("docs/zalando/adoption.md", "keep only the earlier defaults"),
     ("docs/zalando/migrate.md", "Spilo's setup stops at one of its functions"),
-    # Generated from the description of this key in src/pgjobs/keys.py.
-    ("docs/reference/labels-and-annotations.md", "`pgherd.io/data-gone`"),
 }
 """The page, and words of the line that may name a version."""
 

@@ -78,7 +78,6 @@ from pgherd.plan.steps import Step, Wait
 from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
 from pgherd.plan.volumes.inheritance import plan_claim_records
-from pgherd.plan.volumes.loss import plan_loss_marks
 from pgherd.plan.volumes.provider import plan_provider_volumes
 from pgherd.plan.volumes.wal_volume import plan_wal_volume
 
@@ -155,7 +154,6 @@ CONCERNS = (
     Concern("template check", plan_template_check, needs=(account,), independent=True),
     dropped_annotations := Concern("dropped annotations", plan_dropped_annotations, independent=True),
     Concern("pod annotations", plan_new_annotations, independent=True),
-    Concern("lost data", plan_loss_marks, independent=True),
     # A move that is refused deletes nothing.
     previous_store := Concern("previous store", plan_previous_store, needs=(discovery,)),
     # Before the StatefulSet loses the template. The pods do not need it: a quota on Secrets must not stop a repair.

@@ -14,8 +14,6 @@ from pgherd.plan.operations.steps import PodStep
 from pgjobs import HEARTBEAT, UPGRADE, Report
 
 ACKNOWLEDGED_WITHIN, SILENT_FOR = timedelta(seconds=30), timedelta(seconds=3 * HEARTBEAT)
-ASKED_AGAIN_AFTER = timedelta(minutes=10)
-"""Replaces :data:`SILENT_FOR` for Spilo, which has no heartbeat."""
 S = TypeVar("S", bound=PodStep)
 
 
@@ -42,10 +40,9 @@ def is_silent(cluster: Cluster, report: Report | None, begun: OperationStep | No
     """True if the request must be submitted again, which does not affect a running job. ``begun`` submitted it."""
     if report is None:
         return begun is None or begun.age(cluster.now) > ACKNOWLEDGED_WITHIN
-    patience = ASKED_AGAIN_AFTER if report.goal is None and begun is not None else SILENT_FOR
     if report.at:
-        return cluster.now - datetime.fromisoformat(report.at) > patience
-    return begun is not None and begun.age(cluster.now) > patience
+        return cluster.now - datetime.fromisoformat(report.at) > SILENT_FOR
+    return begun is not None and begun.age(cluster.now) > SILENT_FOR
 
 
 def is_logical(operation: PostgresOperation) -> bool:

@@ -10,7 +10,8 @@ from pgherd.facts.objects.postgresql import DATA_VOLUMES
 from pgherd.facts.observed import Observed
 from pgherd.plan.status.facts import StatusFacts
 from pgherd.plan.volumes.last_copy import CLAIM, cure, volumes_at_risk
-from pgherd.plan.volumes.loss import GONE
+
+GONE = "the data is gone"
 
 
 def data_volumes(facts: StatusFacts) -> list[str]:

@@ -41,7 +41,7 @@ from pgherd.plan.pair.replay_stop import replay_state
 from pgherd.plan.plan import ROLE, START, DerivedCondition, describe_blocked
 from pgherd.plan.slots import slot_conditions
 from pgherd.plan.status.backups import archive_conditions, dump_conditions, proof_conditions
-from pgherd.plan.status.data_loss import data_volumes, describe_loss, describe_risk
+from pgherd.plan.status.data_loss import GONE, data_volumes, describe_loss, describe_risk
 from pgherd.plan.status.evidence import proved
 from pgherd.plan.status.facts import NOT_CREATED, StatusFacts
 from pgherd.plan.status.failures import member_failures, pod_failures
@@ -63,7 +63,6 @@ from pgherd.plan.status.tuning import TUNING, tuning_status
 from pgherd.plan.status.zones import zone_conditions
 from pgherd.plan.steps import Impact
 from pgherd.plan.volumes.disk_space import disk_space_conditions, why_read_only
-from pgherd.plan.volumes.loss import GONE
 from pgherd.plan.warnings.images import FILES_MISSING
 from pgjobs.writer import record_in
 

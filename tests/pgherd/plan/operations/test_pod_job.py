@@ -12,18 +12,14 @@ from tests.pgherd.plan.worlds import LEADER, REPLICA, One
 JOB = f"{NAME}/uid-of-{NAME}"
 
 
-def reports(member: One, phase: str, at: str, job: str = JOB, goal: str | None = "pause") -> One:
+def reports(member: One, phase: str, at: str, job: str = JOB, goal: str = "pause") -> One:
     report = {"id": job, "goal": goal, "phase": phase, "message": "reported", "at": f"2026-03-02T{at}Z"}
     return member.but(annotations={"pgherd.io/upgrade": json.dumps(report)})
 
 
-@pytest.mark.parametrize(
-    ("at", "goal", "is_submitted"),
-    [("11:59:30", "pause", False), ("11:59:00", "pause", True), ("11:59:00", None, False), ("11:49:00", None, True)],
-)
-def test_a_silent_job_is_submitted_again(at: str, goal: str | None, is_submitted: bool) -> None:
-    """A pod of an earlier version reports no goal, and has no heartbeat."""
-    made = steps([reports(LEADER, "check", at, goal=goal), REPLICA], begun("check", since="11:40:00"))
+@pytest.mark.parametrize(("at", "is_submitted"), [("11:59:30", False), ("11:59:00", True)])
+def test_a_silent_job_is_submitted_again(at: str, is_submitted: bool) -> None:
+    made = steps([reports(LEADER, "check", at), REPLICA], begun("check", since="11:40:00"))
     assert (START in made) is is_submitted
 
 
