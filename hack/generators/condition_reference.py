@@ -25,7 +25,7 @@ The ages assume Patroni's default `loop_wait`. "Watched" means that Kubernetes r
 It names a problem that may still pass, and becomes `True` if the problem lasts. Until then, `helm --wait` waits.
 `Responsive` stays `False` for 30 seconds after its cause has ended.
 
-Spilo, earlier images and pods without their sampler do not
+Spilo and pods without their sampler do not
 inspect their server. `InSync` then has the reason `NotChecked`, and the catalogs are read only at a resync.
 
 ## Reasons

@@ -18,10 +18,10 @@ With ``&until=``, a pause also ends by itself, when the right server is usable:
 * ``resume``: none is the right one.
 
 The answer names the condition that applies, as in "paused until other-server". That is ``resume`` if the gate cannot
-tell the servers apart. Images up to 0.2.0 ignore the parameter, and name no condition.
+tell the servers apart.
 
-Each answer has the header ``Server-Unreachable-Seconds``, which is 0 while the server accepts connections. Images up to
-0.3.0 lack it. If the pod reaches the server and PgBouncer does not, the header ``PgBouncer-Error`` has the cause.
+Each answer has the header ``Server-Unreachable-Seconds``, which is 0 while the server accepts connections. If the pod
+reaches the server and PgBouncer does not, the header ``PgBouncer-Error`` has the cause.
 
 In session mode, a pause queues only new sessions. The others work until their server stops.
 

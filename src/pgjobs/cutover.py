@@ -73,10 +73,10 @@ class RestoreArguments(CutoverArguments, frozen=True, kw_only=True):
 
 
 class DeletionArguments(CutoverArguments, frozen=True, kw_only=True):
-    """The arguments of ``delete-previous-data``. Pods up to 0.3.0 ignore them, and delete all previous data."""
+    """The arguments of ``delete-previous-data``."""
 
     identifiers: tuple[str, ...] | None = None
-    """The system identifiers of the data to delete. Operators up to 0.3.0 name none, which means all."""
+    """The system identifiers of the data to delete. None means all."""
     only_carried: bool = False
     """Refuse data whose own record does not say that an upgrade has carried its rows."""
     diverged: bool = False

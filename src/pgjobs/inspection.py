@@ -28,8 +28,8 @@ class Inspection(NamedTuple):
     """``differences`` and ``unread`` are sentences. They quote no string parameter, which could hold a secret.
 
     ``catalogs`` is a digest that changes with a primary's roles, databases, schemas, extensions and logical slots.
-    ``obstacles`` are also among the ``differences``, for operators up to 0.2.0. ``read_only`` is the server's value
-    of :data:`READ_ONLY`, whoever has set it.
+    ``obstacles`` are also among the ``differences``. ``read_only`` is the server's value of :data:`READ_ONLY`,
+    whoever has set it.
     """
 
     differences: tuple[str, ...] = ()

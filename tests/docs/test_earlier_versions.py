@@ -1,4 +1,4 @@
-"""The manual describes today's product. Only the changelog and the notes on stored data name versions before 0.4.0."""
+"""The manual and the source name versions before 0.4.0 only for stored data. The changelog may name any."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from tests.docs.pages import pages
+from tests.docs.pages import ROOT, pages
 
 EARLY_VERSION = re.compile(r"(?<![\d.])0\.[1-3]\.0(?!\.?\d)")
 EXCEPTIONS = {
@@ -17,13 +17,22 @@ EXCEPTIONS = {
     ("docs/reference/minor-update-details.md", "name only the version that took each backup"),
     ("docs/zalando/adoption.md", "keep only the earlier defaults"),
     ("docs/zalando/migrate.md", "Spilo's setup stops at one of its functions"),
+    # Stored formats: archives, volumes, and records in Kubernetes objects and in databases.
+    ("src/pgarchive/expiry/earlier_versions.py", "keep them forever"),
+    ("src/pgherd/facts/records/inheritance.py", "records nothing"),
+    ("src/pgherd/plan/context.py", "wrote such templates"),
+    ("src/pgherd/plan/databases/login_limits.py", "has no record"),
+    ("src/pgherd/plan/members/store_move.py", "left them behind"),
+    ("src/pgherd/plan/previous_data/records.py", "has no mark"),
+    ("src/pgherd_instance/postgres/older_server.py", "do not name their last server"),
 }
-"""The page, and words of the line that may name a version."""
+"""The file, and words of the line that may name a version."""
 
 
 def mentions() -> list[tuple[str, str]]:
-    """Return the page and the text of each line that names an early version."""
-    lines = ((page, line) for page, text in pages("CHANGELOG.md").items() for line in text.splitlines())
+    """Return the file and the text of each line that names an early version."""
+    sources = {str(file.relative_to(ROOT)): file.read_text() for file in (ROOT / "src").rglob("*.py")}
+    lines = ((page, line) for page, text in (pages("CHANGELOG.md") | sources).items() for line in text.splitlines())
     return [(page, line) for page, line in lines if EARLY_VERSION.search(line)]
 
 
@@ -31,7 +40,7 @@ def exceptions_for(page: str, line: str) -> set[tuple[str, str]]:
     return {(name, words) for name, words in EXCEPTIONS if name == page and words in line}
 
 
-def test_no_page_names_an_early_version() -> None:
+def test_no_page_or_comment_names_an_early_version() -> None:
     unexpected = [(page, line) for page, line in mentions() if not exceptions_for(page, line)]
     assert unexpected == [], "Describe today's behavior, and move risks and upgrade steps to CHANGELOG.md."
 

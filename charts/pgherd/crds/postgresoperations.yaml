@@ -150,7 +150,7 @@ spec:
                 description: Time at which the operation finished.
               preconditions:
                 type: array
-                description: Arguments that the operator checks before it acts. An older operator lists none.
+                description: Arguments that the operator checks before it acts.
                 items: &id001
                   type: string
               steps:

@@ -108,7 +108,7 @@ def delete_older(root: Store) -> None:
 def last_sign(root: Store) -> datetime | None:
     """Return the store's time of the owner's last sign of life; None for an unused archive. Raises Unavailable.
 
-    Spilo and older images send no heartbeat. Then all WAL is listed for its last upload, and an idle owner looks gone.
+    Spilo sends no heartbeat. Then all WAL is listed for its last upload, and an idle owner looks gone.
     """
     if heartbeat := read(root):
         return heartbeat.stored

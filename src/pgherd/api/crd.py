@@ -258,7 +258,7 @@ def postgres_operation_crd() -> dict[str, Any]:
             "completionTime": {**timestamp, "description": "Time at which the operation finished."},
             "preconditions": {
                 "type": "array",
-                "description": "Arguments that the operator checks before it acts. An older operator lists none.",
+                "description": "Arguments that the operator checks before it acts.",
                 "items": text,
             },
             "steps": {

@@ -77,7 +77,7 @@ class LeaderPosition:
     """The last WAL position that a leader has published.
 
     ``is_end``: it has shut down there, so no commit follows. ``lacks_end``: it would have recorded such a shutdown, and
-    has not. Neither holds for Spilo, an earlier image or a standby leader.
+    has not. Neither holds for Spilo or a standby leader.
     """
 
     lsn: int

@@ -64,8 +64,8 @@ class Gate:
     """The HTTP endpoint of one PgBouncer container (:mod:`pgherd_pooler.gate`), which other images lack.
 
     ``settings`` are the variables that it can change, if it was asked for them. ``unreachable_for`` is the number of
-    seconds for which the pod has not reached its server. Images up to 0.3.0 neither report that nor close idle
-    connections near a limit. ``error`` is the cause if only PgBouncer fails, and the pod reaches the server.
+    seconds for which the pod has not reached its server. ``error`` is the cause if only PgBouncer fails, and the pod
+    reaches the server.
     """
 
     pooler: str

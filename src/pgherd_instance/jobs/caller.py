@@ -35,8 +35,7 @@ def is_gone() -> bool:
 def await_disconnect() -> None:
     """Discard the input until the caller disconnects, which it does after the last answer of a stream.
 
-    When a program exits, Kubernetes drops the output that a slow caller has not received. The command line of version
-    0.2.0 does not prevent that itself.
+    When a program exits, Kubernetes drops the output that a slow caller has not received.
     """
     while os.read(sys.stdin.fileno(), CHUNK):
         pass

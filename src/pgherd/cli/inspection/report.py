@@ -176,7 +176,7 @@ async def _logs(session: Session, pods: Mapping[str, str], settings: Settings | 
 
 
 async def _log(session: Session, pod: Ref[Any], options: LogOptions) -> str:
-    """Spilo and earlier images do not mask row values themselves."""
+    """Spilo does not mask row values itself."""
     return "\n".join(masked_lines([line async for line in session.kube.logs(pod, options)])) + "\n"
 
 

@@ -1,6 +1,6 @@
 """Archives the latest WAL before a restore to a recent time.
 
-An idle primary archives nothing, and images of earlier versions archive only complete segments. So the primary commits
+An idle primary archives nothing, and Spilo archives only complete segments. So the primary commits
 and switches segments first. The archive then has the segment within seconds.
 """
 

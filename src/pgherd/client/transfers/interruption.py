@@ -49,7 +49,7 @@ class Interruption:
             self._began = previous - stopped_for
             self._is_timed = True
         elif not self._is_moving and (has_moved or state.phase is Phase.SWITCH):
-            # Pods of earlier versions do not report when the writes stopped. It was after the last other phase.
+            # Only the worker that moved the writes reports when they stopped. It was after the last other phase.
             self._began = previous
         self._is_moving = self._is_timed or state.phase is Phase.SWITCH or (self._is_moving and state.phase in MOVING)
         if has_moved:

@@ -74,7 +74,7 @@ class Archive:
     requests: frozenset[str] = frozenset()
     """Names of the requests that members are working on."""
     answered: frozenset[str] = frozenset()
-    """Names of the last request that each member has ended. Version 0.1.0 reports none."""
+    """Names of the last request that each member has ended."""
     problem: str = ""
     """Reason why WAL is not archived."""
     failing: str = ""

@@ -20,7 +20,7 @@ def is_read_only_mode(dynamic: Mapping[str, Any]) -> bool:
 
 
 def defaults_to_read_only(primary: Instance, patroni: PatroniCluster | Unknown) -> bool:
-    """True if the member reports the mode, or Patroni's configuration has it. Older images report nothing."""
+    """True if the member reports the mode, or Patroni's configuration has it. Spilo reports nothing."""
     report = inspection(primary.member)
     dynamic = patroni.dynamic if isinstance(patroni, PatroniCluster) else patroni
     return (report is not None and report.read_only) or (isinstance(dynamic, Mapping) and is_read_only_mode(dynamic))

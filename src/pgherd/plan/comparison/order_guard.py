@@ -1,7 +1,7 @@
 """Decides whether only the check of a new image stands between the data and another sort order.
 
-A member compares the order itself before its promotion, if the data has a record and the image is pgherd's, from
-release 0.3.0 on. Of an image that has not run, only the name is known.
+A member compares the order itself before its promotion, if the data has a record and the image is pgherd's and has
+that comparison. Of an image that has not run, only the name is known.
 """
 
 from __future__ import annotations

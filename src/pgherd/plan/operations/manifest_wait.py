@@ -38,10 +38,9 @@ def wait_for_manifest(cluster: Cluster, operation: PostgresOperation) -> Progres
 
 
 def _wait_for_version(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
-    """Serve earlier command lines, which create a logical upgrade before they raise the version.
+    """Hold a declared logical upgrade, which is created before the version is raised.
 
-    If that operation failed, the new version would start an upgrade in place. An earlier CRD, which drops the
-    generation, leads here too.
+    If that operation failed, the new version would start an upgrade in place.
     """
     arguments, context = operation.spec.arguments, cluster.context
     is_logical_upgrade = operation.spec.action == "Upgrade" and arguments.get("strategy") == "logical"

@@ -87,7 +87,7 @@ def check(job: Job, request: Journal, of_method: FindObstacles) -> None:
 
 
 def _declared(job: Job) -> Declared:
-    """Return what the request names, and Patroni's other slots. Earlier operators name nothing."""
+    """Return what the request names, and Patroni's other slots."""
     named = job.request.arguments_as(UpgradeArguments).declared or NOTHING
     others = {name: f"remove {name} from spec.patroni.slots" for name in job.dcs.permanent_slots()}
     return structs.replace(named, slots=others | named.slots)

@@ -33,7 +33,7 @@ from pgjobs import Goal, Phase, Request
 from pgjobs.cutover import RollbackArguments, RollbackPreview
 
 STAYS_READY = 30.0
-"""Seconds of lag after which a job is no longer ready. Operators up to 0.3.0 fail a switch that meets this change."""
+"""Seconds of lag after which a job is no longer ready."""
 
 
 def upgrade(job: Job, request: Journal) -> None:
