@@ -239,6 +239,7 @@ def update(cluster: Cluster, clients: Clients, checkout: Path) -> None:
     run_block("pooler=$(")
     rows_during = rows(cluster)
     wait_for_images(cluster, image("postgres"), previous_image("pooler"))
+    eventually(lambda: cluster.condition("ConfigurationValid")["reason"] != "EarlierImage", "all jobs are allowed")
     after, rows_after = point_in_time(cluster)
     check_clients(cluster, clients)
     assert not clients.each[LASTING].errors

@@ -23,10 +23,10 @@ pytestmark = pytest.mark.system
 POD = PODS.at("default", "p")
 PRINT = "seq 300000"
 PRINTED = "".join(f"{number + 1}\n" for number in range(300_000)).encode()
-RELEASED_JOB = f"""#!/bin/sh
+HASTY_JOB = f"""#!/bin/sh
 read -r _; echo '{{}}'; {PRINT}; echo '{{"result": "done"}}'
 """
-"""Exits after its last answer, as the program of images of earlier versions does."""
+"""Exits after its last answer."""
 
 
 @pytest.fixture
@@ -38,7 +38,7 @@ async def machine() -> AsyncIterator[LocalMachine]:
         await made.logged("p", "up", CONTAINER)
         job = made.root("p", CONTAINER) / "scripts/job.sh"
         job.parent.mkdir(exist_ok=True)
-        job.write_text(RELEASED_JOB)
+        job.write_text(HASTY_JOB)
         job.chmod(0o755)
         before = all_of(made, "p")
         yield made
@@ -73,11 +73,11 @@ async def test_a_pipe_between_pods(kube: Kube) -> None:
     assert int(piped.target.stdout) == len(PRINTED + b"COMMIT")
 
 
-async def test_a_query_to_an_earlier_image(kube: Kube) -> None:
+async def test_a_query(kube: Kube) -> None:
     assert await submit(kube, POD, Request(kind="log")) == "done"
 
 
-async def test_a_stream_from_an_earlier_image(kube: Kube) -> None:
+async def test_a_stream_whose_program_exits_at_once(kube: Kube) -> None:
     async with conversation(kube, POD) as pod:
         await pod.ask(Request(kind="dump"))
         assert await pod.read(len(PRINTED)) == PRINTED

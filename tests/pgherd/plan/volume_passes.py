@@ -1,36 +1,25 @@
-"""Plans one pass and reports its effects on pods and volumes, with this checkout or with an earlier version.
-
-A release runs this file as a program, with its own source and its own builders of test clusters. It answers one line of
-JSON for each line of its input. Both have only plain values, so that they mean the same in every commit.
-"""
+"""Plans one pass, and reports its effects on pods and volumes. Question and answer are JSON, so they can be cached."""
 
 from __future__ import annotations
 
 import json
-import os
-import subprocess
-import sys
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from functools import cache
-from importlib import import_module
-from pathlib import Path
 from typing import Any
 
-Planner = Callable[[str], str]
-RELEASES = {"30bddb0": "pgherd.controllers.planning", "01e084f5": "pgherd.planning.passes"}
-"""Commit → its module with ``plan_tear_down``."""
+from pgherd.planning.passes import plan_tear_down
+from tests.pgherd.plan import worlds
+
 KEEP_VOLUMES = {"enable_persistent_volume_claim_deletion": False, "pod_management_policy": "parallel"}
 
 
 @cache
-def plan_pass(question: str, tests: str = "tests.pgherd.", passes: str = "pgherd.planning.passes") -> str:
+def plan_pass(question: str) -> str:
     """Return the effects of the pass, and the reason why it refuses to start members."""
-    asked, worlds = json.loads(question), import_module(f"{tests}plan.worlds")
+    asked = json.loads(question)
     members = [worlds.One(**member) for member in asked["members"]]
     if asked["deleted"]:
         seen = worlds.observed(members, metadata=worlds.deleted(), **_surroundings(asked))
-        plan = import_module(passes).plan_tear_down(seen, worlds.configuration(**KEEP_VOLUMES), worlds.NOW).plan
+        plan = plan_tear_down(seen, worlds.configuration(**KEEP_VOLUMES), worlds.NOW).plan
     else:
         plan = worlds.plan(members, **_surroundings(asked))
     refusal = "".join(blocked.because for blocked in plan.blocked if blocked.what == "the start of the members")
@@ -62,35 +51,3 @@ def _effect(step: Any) -> list[Any] | None:
         case "Apply", _ if step.manifest["kind"] == "StatefulSet":
             return ["scale", step.manifest["spec"]["replicas"]]
     return None
-
-
-@contextmanager
-def released_planner(commit: str, directory: Path) -> Iterator[Planner]:
-    """Unpack a release from Git into ``directory``, and run its planner."""
-    command = ["git", "archive", commit, "src", "tests"]
-    archive = subprocess.run(command, cwd=Path(__file__).parents[3], capture_output=True, check=True).stdout
-    directory.mkdir()
-    subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
-    with subprocess.Popen(
-        [sys.executable, "-P", __file__, commit],
-        env={**os.environ, "PYTHONPATH": f"{directory / 'src'}:{directory / 'tests'}"},
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        text=True,
-    ) as process:
-        questions, answers = process.stdin, process.stdout
-        assert questions is not None
-        assert answers is not None
-        assert Path(answers.readline()).is_relative_to(directory), "the release must not import this checkout"
-
-        def ask(question: str) -> str:
-            print(question, file=questions, flush=True)
-            return answers.readline()
-
-        yield ask
-
-
-if __name__ == "__main__":
-    print(import_module("pgherd").__file__, flush=True)  # noqa: T201
-    for line in sys.stdin:
-        print(plan_pass(line, "", RELEASES[sys.argv[1]]), flush=True)  # noqa: T201

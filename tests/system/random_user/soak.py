@@ -50,7 +50,7 @@ def main() -> int:
     parser.add_argument("--first", type=int, help="count from this seed instead of a random one")
     parser.add_argument("--seed", type=int, help="repeat this seed, without adding it to the results")
     parser.add_argument("operations", nargs="*", help="with --seed: run these operations instead of the seed's")
-    parser.add_argument("--released", action="store_true", help="with --seed: test the last release")
+    parser.add_argument("--released", action="store_true", help="with --seed: test the first release")
     parser.add_argument("--etcd", action=argparse.BooleanOptionalAction, help="override the seed's choice of the store")
     parser.add_argument("--company", action=argparse.BooleanOptionalAction, help="override its choice of the platform")
     parser.add_argument("--recommended", action="store_true", help="use the recommended settings and a WAL volume")

@@ -126,7 +126,7 @@ class Start:
 class Trial:
     """``script`` replaces the seed's choice of operations; those that are not possible at their turn are skipped.
 
-    With ``stays_released``, the last release runs throughout. ``logs`` is a directory for the logs of a failure.
+    With ``stays_released``, the first release runs throughout. ``logs`` is a directory for the logs of a failure.
     Without ``disaster`` or ``interruption``, the seed adds none to its operations. With ``copy``, the cluster has a
     second store, and its disaster takes the first one too.
     """
@@ -180,8 +180,9 @@ class Trial:
         route = Route(cluster, changes.SECRET_TEMPLATES[0], "-pooler" if start.pooler else "")
         team = Team(machine, Application(route), self.transcript, interruptions=self.interruptions)
         if start.released or self.stays_released:
-            self.transcript.add(f"install pgherd {versions.RELEASE}")
-            team.source = versions.release(machine.home / "release")
+            commit = versions.FIRST if self.stays_released else versions.PREVIOUS
+            self.transcript.add(f"install pgherd {commit}")
+            team.source = versions.release(machine.home / "release", commit)
             versions.install(machine, team.source)
         else:
             machine.operator.start()

@@ -1,4 +1,4 @@
-"""Runs a platform with the last release of pgherd or with this checkout."""
+"""Runs a platform with a release of pgherd or with this checkout."""
 
 from __future__ import annotations
 
@@ -12,15 +12,15 @@ from tests.support.host.releases import RELEASES, unpack
 from tests.support.platform.localkube_platform import LocalkubePlatform, write_images
 from tests.support.platform.platforms import eventually
 
-RELEASE = RELEASES[0]
+FIRST, PREVIOUS = RELEASES[0], RELEASES[-1]
 ROOT = Path(__file__).parents[3]
 CHECKOUT = ROOT / "src"
 
 
-def release(directory: Path, commit: str = RELEASE) -> Path:
+def release(directory: Path, commit: str) -> Path:
     """Unpack the source of a release from Git, and return its directory."""
     source = unpack(commit, directory)
-    _adapt_localkube(source, is_first=commit == RELEASES[0])
+    _adapt_localkube(source, is_first=commit == FIRST)
     return source
 
 

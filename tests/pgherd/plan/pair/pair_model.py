@@ -113,14 +113,13 @@ Move = tuple[str, dict[str, Any], dict[str, Any]]
 
 @dataclass(frozen=True)
 class Pair:
-    """With ``released``, ``a`` has the operator and image of 0.3.0. It is never reverted, and its leader never lags."""
+    """Two clusters, and the bounds of the search."""
 
     kinds: tuple[str, ...] = FAULTS
     faults: int = 1
     edits: int = 3
     commits: int = 1
     guards: tuple[str, ...] = GUARDS
-    released: bool = False
     stops: int = 0
     """The number of edits that stop, start or delete a cluster."""
     rows: tuple[str, ...] = ROWS
@@ -143,11 +142,8 @@ class Pair:
                 after = world._replace(**{me.name: me._replace(**mine)}, **changes)
                 yield f"{me.name} {label}", after, changes.keys() <= {"note"}
 
-    def _is_released(self, me: Cluster) -> bool:
-        return self.released and me.name == "a"
-
     def _outside(self, world: World, me: Cluster) -> Iterator[Move]:
-        if world.edits < self.edits and (me.wants_writes or not self._is_released(me)):
+        if world.edits < self.edits:
             label = "gets standby" if me.wants_writes else "loses standby"
             yield label, {"wants_writes": not me.wants_writes}, {"edits": world.edits + 1}
         if me.writes and len(world.commits) < self.commits:
@@ -159,7 +155,7 @@ class Pair:
         for kind in ("down", "leaderless"):
             if kind in self.kinds and me.health == "up":
                 yield kind, {"health": kind}, fault
-        may_lag = (me.told.is_standby or not me.is_primary) and not self._is_released(me)
+        may_lag = me.told.is_standby or not me.is_primary
         if "lagging leader" in self.kinds and may_lag and me.wal.lsn > me.wal.end.began:
             yield "gets a lagging leader", {"wal": me.wal._replace(lsn=me.wal.lsn - 1), "is_primary": False}, fault
         if "operator replaced" in self.kinds and me.patch and not me.late:
@@ -220,15 +216,12 @@ class Pair:
                 yield f"is refused {patch.action.name}", {slot: None}, {}
         if me.health != "up" or me.patch:
             return
-        if self._is_released(me):
-            yield from _released_rule(me, other, world.link)
-            return
         has_lasted = world.link not in (SOUND, BROKEN) or other.health in ("leaderless", STOPPED, PENDING, DELETED)
         for now in (0, SILENCE) if has_lasted else (0,):
             yield from _real_rule(me, other, world.link, now, self.rows)
 
     def _pods(self, world: World, me: Cluster, other: Cluster) -> Iterator[Move]:
-        guards, record = () if self._is_released(me) else self.guards, me.told.record
+        guards, record = self.guards, me.told.record
         is_rewindable = "rewind" not in guards or may_rewind(record, 1, other.wal)
         if me.health in (STOPPED, DELETED):
             return
@@ -335,13 +328,6 @@ def _real_rule(me: Cluster, other: Cluster, link: str, now: int, rows: tuple[str
         note = "excused" if action is Action.PROMOTE and link == LOST else ""
         note = "needless" if action is Action.DEMOTE and not _streams(other, me, link) else note
         yield f"decides {action.name}", {"patch": Patch(action, me.told, result, note)}, {}
-
-
-def _released_rule(me: Cluster, other: Cluster, link: str) -> Iterator[Move]:
-    """Release 0.3.0 demotes a cluster for any source that answers in recovery."""
-    source = _observed(other, me, link)
-    if not (me.wants_writes or me.told.is_standby) and isinstance(source, SourceServer) and not source.accepts_writes:
-        yield "decides DEMOTE", {"patch": Patch(Action.DEMOTE, me.told, Configuration(True, None))}, {}
 
 
 def _observed(source: Cluster, observer: Cluster, link: str, rows: tuple[str, ...] = ROWS) -> Source:

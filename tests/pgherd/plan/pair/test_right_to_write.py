@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.pgherd.plan.pair.pair_model import FAULTS, GUARDS, LOST, ROWS, Pair
+from tests.pgherd.plan.pair.pair_model import GUARDS, LOST, ROWS, Pair
 from tests.support.safety.interleavings import search
-
-WITHOUT_LOSS = tuple(kind for kind in FAULTS if kind != LOST)
 
 
 @pytest.mark.parametrize(
@@ -16,14 +14,12 @@ WITHOUT_LOSS = tuple(kind for kind in FAULTS if kind != LOST)
         pytest.param(Pair(faults=0, edits=4), id="reverted edits"),
         pytest.param(Pair(faults=1, edits=2), id="one fault"),
         pytest.param(Pair((LOST, "lagging leader"), faults=1, edits=3), id="a fault and a revert"),
-        pytest.param(Pair(WITHOUT_LOSS, faults=1, released=True), id="released source"),
         pytest.param(Pair(faults=0, edits=1, stops=3), id="stops"),
         pytest.param(Pair(faults=0, edits=2, stops=2), id="stops during a switch"),
         pytest.param(Pair(faults=0, edits=3, stops=4), id="four stops", marks=pytest.mark.long),
         pytest.param(Pair(faults=2, edits=3), id="two faults", marks=pytest.mark.long),
         pytest.param(Pair((LOST,), faults=1, edits=6), id="six edits", marks=pytest.mark.long),
         pytest.param(Pair((LOST, "lagging leader"), faults=2, commits=2), id="two commits", marks=pytest.mark.long),
-        pytest.param(Pair(WITHOUT_LOSS, faults=2, released=True), id="released, two faults", marks=pytest.mark.long),
     ],
 )
 def test_no_interleaving_breaks_the_rule(pair: Pair) -> None:

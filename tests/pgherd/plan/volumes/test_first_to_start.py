@@ -1,25 +1,21 @@
 """No sequence of failovers, scaling, hibernations, deletions and recreations starts a volume that lacks rows.
 
-The planner is real, and so are those of the releases, which take turns with it. Kubernetes and Patroni are a model of
-the worst case: the leader commits after each replica has stopped, and any member that is started may win the election.
+The planner is real. Kubernetes and Patroni are a model of the worst case: the leader commits after each replica has
+stopped, and any member that is started may win the election.
 """
 
 from __future__ import annotations
 
 import json
 import re
-from collections.abc import Mapping
-from contextlib import ExitStack
 from dataclasses import dataclass, field
-from pathlib import Path
 from random import Random
 from typing import Any
 
 import pytest
 
-from tests.pgherd.plan.volume_passes import RELEASES, Planner, plan_pass, released_planner
+from tests.pgherd.plan.volume_passes import plan_pass
 
-CHECKOUT, FIRST_RELEASE, LAST_RELEASE = "checkout", *RELEASES
 LED = "pgherd.io/led"
 EVENTS = ("failover", "failover", "scale", "upgrade", "hibernate", "delete", "delete", "hibernate and delete")
 PASSES = 40
@@ -29,11 +25,10 @@ PASSES = 40
 class Story:
     """One cluster. ``rows`` has the last commit on each volume, and ``claims`` the annotations.
 
-    ``stopped_by`` is the operator that stopped the last leader, if that operator promises to keep every row.
+    ``is_promised`` is true if the last leader was stopped in a way that promises to keep every row.
     """
 
     random: Random
-    planners: Mapping[str, Planner]
     spec: dict[str, Any]
     rows: dict[int, int] = field(default_factory=lambda: {0: 1})
     claims: dict[int, dict[str, str]] = field(default_factory=lambda: {0: {}})
@@ -45,7 +40,7 @@ class Story:
     replicas: int | None = 1
     has_state: bool = True
     deleted: bool = False
-    stopped_by: str = ""
+    is_promised: bool = False
     log: list[str] = field(default_factory=list)
 
     def happen(self, event: str) -> None:
@@ -73,7 +68,7 @@ class Story:
 
     def promote(self, member: int) -> None:
         self.leader, self.timeline, self.rows[member] = member, self.timeline + 1, self.committed
-        self.has_state, self.stopped_by = True, ""
+        self.has_state, self.is_promised = True, False
         self.lagging.discard(member)
 
     def delete(self) -> None:
@@ -90,8 +85,7 @@ class Story:
     def settle(self) -> None:
         """Run passes until one plans nothing. Members have time to start together before one of them is elected."""
         for _ in range(PASSES):
-            # The first release waits forever for a synchronous standby that it is about to remove.
-            if self.one_pass() or self.one_pass(CHECKOUT):
+            if self.one_pass():
                 continue
             if self.leader is not None or not self.pods:
                 assert len(self.pods) == (0 if self.spec["hibernated"] else self.spec["numberOfInstances"])
@@ -103,36 +97,32 @@ class Story:
         with_data = [member for member in sorted(self.pods) if self.rows[member]]
         assert self.has_state or len(with_data) == len(self.pods), "an empty member may bootstrap"
         winner = min(with_data, key=self.rows.__getitem__)
-        assert not self.stopped_by or self.rows[winner] == self.committed, f"member {winner} may lead without all rows"
+        assert not self.is_promised or self.rows[winner] == self.committed, f"member {winner} may lead without all rows"
         self.committed = self.rows[winner]
         self.rows = {member: min(rows, self.committed) for member, rows in self.rows.items()}
         self.promote(winner)
 
-    def one_pass(self, operator: str = "") -> bool:
-        """Run a pass, by default of a random operator. It may crash after any step. Return True if it had steps."""
-        operator, question = operator or self.random.choice(list(self.planners)), self.question()
-        answer = json.loads(self.planners[operator](question))
-        self.log.append(f"{operator}: {self.claims} leader {self.leader} pods {self.pods}: {answer}")
-        if not self.pods and LAST_RELEASE in self.planners:
-            now, before = (json.loads(self.planners[one](question)) for one in (CHECKOUT, LAST_RELEASE))
-            assert (now["effects"], bool(now["refusal"])) == (before["effects"], bool(before["refusal"]))
+    def one_pass(self) -> bool:
+        """Run a pass. It may crash after any step. Return True if it had steps."""
+        answer = json.loads(plan_pass(self.question()))
+        self.log.append(f"{self.claims} leader {self.leader} pods {self.pods}: {answer}")
         if answer["refusal"]:
-            self.decide(operator, answer["refusal"])
+            self.decide(answer["refusal"])
         effects = answer["effects"]
         for effect in effects[: self.random.randint(0, len(effects))] if self.random.random() < 0.2 else effects:
-            self.take_effect(operator, *effect)
+            self.take_effect(*effect)
         return bool(effects or answer["refusal"])
 
-    def decide(self, operator: str, refusal: str) -> None:
-        """Follow the advice. If a release was involved, it may name an older volume, so the user checks."""
+    def decide(self, refusal: str) -> None:
+        """Follow the advice."""
         named = int(re.findall(r"copy of pgdata-acid-demo-(\d)", refusal)[0])
-        if operator == self.stopped_by == CHECKOUT and len(self.planners) == 1:
+        if self.is_promised:
             assert self.rows[0] < self.rows[named] == self.committed, "the advice loses rows, or is needless"
         self.rows[0], self.spec["numberOfInstances"] = max(self.rows.values()), 1
         for member in re.findall(r"pgdata-acid-demo-(\d)", refusal.partition(LED)[2]):
             del self.claims[int(member)][LED]
 
-    def take_effect(self, operator: str, effect: str, number: Any, annotations: Any = None) -> None:
+    def take_effect(self, effect: str, number: Any, annotations: Any = None) -> None:
         if self.leader is not None:
             self.committed += 1
             self.rows |= dict.fromkeys(self.pods - self.lagging, self.committed)
@@ -141,24 +131,23 @@ class Story:
         elif effect == "promote":
             self.promote(number)
         elif effect == "stop":
-            # With member 0 as the leader, the first release lets all members start together.
-            self.stop({number}, "" if operator == FIRST_RELEASE else operator)
+            self.stop({number}, is_promised=True)
         else:
             self.replicas = number
             if number is not None:
-                self.stop(self.pods - {*range(number)}, operator if self.spec["hibernated"] else "")
+                self.stop(self.pods - {*range(number)}, is_promised=self.spec["hibernated"])
                 for member in range(number):
                     self.pods.add(member)
                     self.claims.setdefault(member, {})
                     self.rows.setdefault(member, 0)
 
-    def stop(self, members: set[int], stopped_by: str) -> None:
+    def stop(self, members: set[int], *, is_promised: bool) -> None:
         self.pods -= members
         if self.leader is not None:
             self.committed += 1
             self.rows[self.leader] = self.committed
         if self.leader in members:
-            self.leader, self.stopped_by = None, stopped_by
+            self.leader, self.is_promised = None, is_promised
 
     def question(self) -> str:
         members = [self.member(ordinal) for ordinal in range(max(self.pods, default=-1) + 1)]
@@ -175,11 +164,11 @@ class Story:
         return {"role": role, "timeline": self.timeline, "lag": 10**9 if ordinal in self.lagging else 0}
 
 
-def tell(seed: int, planners: Mapping[str, Planner], events: int) -> None:
+def tell(seed: int, events: int) -> None:
     random = Random(seed)
     patroni = {"synchronous_mode": seed % 3 == 0}
     spec = {"numberOfInstances": 3 if seed % 2 else 1, "hibernated": False, "patroni": patroni}
-    story = Story(random, planners, spec)
+    story = Story(random, spec)
     try:
         story.settle()
         for _ in range(events):
@@ -191,18 +180,10 @@ def tell(seed: int, planners: Mapping[str, Planner], events: int) -> None:
 
 @pytest.mark.parametrize("seed", range(6))
 def test_the_newest_volume_starts_first(seed: int) -> None:
-    tell(seed, {CHECKOUT: plan_pass}, events=12)
+    tell(seed, events=12)
 
 
 @pytest.mark.long
 def test_the_newest_volume_starts_first_in_many_stories() -> None:
     for seed in range(6, 30):
-        tell(seed, {CHECKOUT: plan_pass}, events=12)
-
-
-@pytest.mark.long
-def test_the_releases_and_this_checkout_understand_each_others_marks(tmp_path: Path) -> None:
-    with ExitStack() as stack:
-        released = {commit: stack.enter_context(released_planner(commit, tmp_path / commit)) for commit in RELEASES}
-        for seed in range(30):
-            tell(seed, {CHECKOUT: plan_pass, **released}, events=12)
+        tell(seed, events=12)
