@@ -55,7 +55,7 @@ from pgherd.planning.passes import session
 from pgherd.server.assembly import Served
 from pgherd.server.health import SILENCE
 from pgherd.server.listener import Binding, parse_binding, usual_binding
-from pgherd.zalando.http_api.configuration import API_TOKEN, Start
+from pgherd.server.zalando_api.configuration import API_TOKEN, Start
 
 logger = logging.getLogger(__name__)
 

@@ -18,9 +18,9 @@ from urllib.parse import urlsplit
 
 import yaml
 
+from pgherd.cli.helm_values.values import SECTIONS
 from pgherd.facts.objects.differences import differences
 from pgherd.facts.records.template_check import record_in
-from pgherd.zalando.chart.values import SECTIONS
 from tests.pgherd.api.scripts import program
 from tests.support.host.schedules import in_half_a_day
 from tests.support.kube.api_client import Api, eventually

@@ -30,7 +30,7 @@ from pgherd.cli.commands import (
     transfers,
 )
 from pgherd.cli.invocation import Invocation
-from pgherd.zalando.go_flags import unix_flags
+from pgherd.client.go_flags import unix_flags
 
 GROUPS = {
     "Everyday": "up create get status psql connect plan apply logs console",
@@ -173,7 +173,7 @@ def application() -> None:
     """Run the command. The program's name determines which commands exist."""
     program = Path(sys.argv[0]).name
     if program.removeprefix(COMPLETES).removeprefix("kubectl-") == "pg":
-        from pgherd.zalando.plugin import commands
+        from pgherd.cli.kubectl_pg import commands
 
         commands.add_to(app)
     if program.startswith(COMPLETES):

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from pgherd.api.configuration.startup import VARIABLES, overrides
+from pgherd.client.go_flags import switches
 from pgherd.errors import Forbidden, NotFound
-from pgherd.zalando.go_flags import switches
 
 if TYPE_CHECKING:
     from pgherd.client.session import Session

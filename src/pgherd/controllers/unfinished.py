@@ -1,7 +1,7 @@
 """Tracks which clusters have a change in progress between passes.
 
 A change takes many short passes, and the queue may be empty in between. Each pass records here whether its cluster is
-still waiting. The notes affect no decision; they only serve :mod:`pgherd.zalando.http_api.workers`.
+still waiting. The notes affect no decision; they only serve :mod:`pgherd.server.zalando_api.workers`.
 
 A permanent failure ends the work, as in the Zalando operator. The status gives the reason.
 """

@@ -21,11 +21,11 @@ from pgherd.server.deleted_namespaces import DeletedNamespaces
 from pgherd.server.exposition import Exposition
 from pgherd.server.health import Health
 from pgherd.server.listener import Binding, listen, reachable
-from pgherd.zalando.http_api.api import PREFIXES, Leadership, ZalandoApi
-from pgherd.zalando.http_api.clusters import Clusters
-from pgherd.zalando.http_api.configuration import Start
-from pgherd.zalando.http_api.log_lines import LogLines
-from pgherd.zalando.http_api.workers import Workers
+from pgherd.server.zalando_api.api import PREFIXES, Leadership, ZalandoApi
+from pgherd.server.zalando_api.clusters import Clusters
+from pgherd.server.zalando_api.configuration import Start
+from pgherd.server.zalando_api.log_lines import LogLines
+from pgherd.server.zalando_api.workers import Workers
 
 logger = logging.getLogger(__name__)
 

@@ -2,6 +2,7 @@
 
 * ``application``: the routes
 * ``pages``: the page handlers
+* ``zalando_api``: the endpoints of the Zalando operator's web UI
 * ``page_request``: a handler's input and output
 * ``access``, ``sign_in``: request checks and authentication
 * ``changes``, ``streams``: live updates of open pages

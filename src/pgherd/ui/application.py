@@ -51,7 +51,7 @@ from pgherd.ui.pages import (
 )
 from pgherd.ui.pages.documentation import Reader
 from pgherd.ui.rendering import whole
-from pgherd.zalando.ui_api.endpoints import ENDPOINTS, answer
+from pgherd.ui.zalando_api.endpoints import ENDPOINTS, answer
 
 HERE = "/clusters/{namespace}/{name}"
 Handler = Callable[[PageRequest], Awaitable[Page]]

@@ -36,7 +36,7 @@ def read() -> tuple[frozenset[str], frozenset[str], tuple[re.Pattern[str], ...]]
     composed: set[str] = set()
     for file in SOURCES.rglob("*.py"):
         parts = file.relative_to(SOURCES).parts
-        is_client = parts[0] in ("cli", "client") or parts[:2] in (("zalando", "plugin"), ("zalando", "chart"))
+        is_client = parts[0] in ("cli", "client")
         if is_client or (parts[0] == "api" and DECLARATIONS & {*parts}):
             continue
         for node in ast.walk(ast.parse(file.read_text())):

@@ -10,11 +10,11 @@ import yaml
 from typer.testing import CliRunner
 
 from pgherd.cli.application import app
+from pgherd.cli.helm_values.conversion import show
+from pgherd.cli.helm_values.installation import Installation, installation_of
+from pgherd.cli.helm_values.values import SECTIONS
 from pgherd.client.settings import Settings, parse
 from pgherd.errors import PgherdError
-from pgherd.zalando.chart.conversion import show
-from pgherd.zalando.chart.installation import Installation, installation_of
-from pgherd.zalando.chart.values import SECTIONS
 from tests.support.platform.zalando_chart import TABLE, chart_defaults
 
 VALUES = "{configAwsOrGcp: {wal_s3_bucket: archive}}"

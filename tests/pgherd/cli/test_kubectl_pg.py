@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 import yaml
 
+from pgherd.cli.kubectl_pg.verbs import add_database, add_user, check, enlarge, scale, send
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.zalando.plugin.verbs import add_database, add_user, check, enlarge, scale, send
 from tests.pgherd.cli.servers import ROOT, Server
 
 pytestmark = pytest.mark.system

@@ -118,5 +118,6 @@ def test_nothing_edits_a_manifest_by_itself():
     writes = re.compile(r"(kube\.patch\(|change\([\w.]*kube, )(POSTGRESQLS|ref)")
     sources = {path: path.read_text() for part in ("cli", "client", "ui") for path in (root / part).rglob("*.py")}
     editing = {path.stem for path, text in sources.items() if "POSTGRESQLS" in text and writes.search(text)}
-    set_annotations = {"clone", "clone_refresh", "cluster", "decisions", "deletion", "windows"}
-    assert editing - set_annotations == {"edit"}, "To fix: use ManifestEdit"
+    set_annotations = {"clone", "cluster", "decisions", "deletion", "windows"}
+    # The endpoints of the Zalando UI pass on the patch of another program.
+    assert editing - set_annotations == {"edit", "endpoints"}, "To fix: use ManifestEdit"

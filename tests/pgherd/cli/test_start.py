@@ -21,6 +21,8 @@ from pgherd.api.configuration.options import all_options
 from pgherd.api.configuration.startup import FLAGS, VARIABLES, DefinitionWait, log_form, overrides
 from pgherd.cli import config as config_
 from pgherd.cli.output import Format
+from pgherd.client import go_flags
+from pgherd.client.go_flags import switches, unix_flags
 from pgherd.client.operator_start import start_of
 from pgherd.client.settings import of_cluster
 from pgherd.client.views.preview import preview_cluster
@@ -31,8 +33,6 @@ from pgherd.kube.informer import Timing
 from pgherd.kube.resources import CONFIG_MAPS, LEASES, NAMESPACES, OPERATOR_CONFIGURATIONS, PODS, POSTGRESQLS
 from pgherd.logs import set_up
 from pgherd.main import owned_by
-from pgherd.zalando import go_flags
-from pgherd.zalando.go_flags import switches, unix_flags
 from tests.pgherd.cli.servers import ROOT, Server, pgherd
 
 DEADLINE = 60.0

@@ -9,7 +9,7 @@ from pathlib import Path
 from pgherd.client.refusals import explained
 
 SOURCES = Path(__file__).parents[3] / "src/pgherd"
-PACKAGES = ("client", "cli", "ui", "zalando/plugin", "zalando/ui_api")
+PACKAGES = ("client", "cli", "ui")
 COVER_A_REFUSAL = {"Forbidden", "UnknownSettings", "KubernetesError"}
 HARMLESS = {
     "client/author.py": "it records the local user's name instead, and nothing depends on it",

@@ -17,9 +17,9 @@ from pgherd.controllers.current import CLUSTER
 from pgherd.facts.key import Key
 from pgherd.facts.redaction import HIDDEN, redacted
 from pgherd.facts.secret import Secret
-from pgherd.zalando.http_api.configuration import is_loopback, may_read_all, open_part
-from pgherd.zalando.http_api.log_lines import KEPT, LogLines
-from pgherd.zalando.http_api.times import go_duration
+from pgherd.server.zalando_api.configuration import is_loopback, may_read_all, open_part
+from pgherd.server.zalando_api.log_lines import KEPT, LogLines
+from pgherd.server.zalando_api.times import go_duration
 from tests.pgherd.server.conftest import NAMESPACE, RESOURCES, Operator, World
 from tests.support.host.polling import until
 

@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from pgherd.errors import ManifestError, PgherdError
-from pgherd.zalando.ui_api.settings import teams, ui_configuration
-from pgherd.zalando.ui_api.summaries import base_backup, summary
-from pgherd.zalando.ui_api.updates import check_name, patch_of
+from pgherd.ui.zalando_api.settings import teams, ui_configuration
+from pgherd.ui.zalando_api.summaries import base_backup, summary
+from pgherd.ui.zalando_api.updates import check_name, patch_of
 
 SPEC: dict[str, Any] = {
     "teamId": "acid",

@@ -20,7 +20,7 @@ import yaml
 from pgherd.cli import output
 from pgherd.cli.application import app
 from pgherd.cli.failures import guarded
-from pgherd.zalando.plugin import commands as plugin
+from pgherd.cli.kubectl_pg import commands as plugin
 from tests.pgherd.api.scripts import ROOT
 from tests.support.kube.api_client import Api, eventually
 from tests.support.permissions.operator_account import helm

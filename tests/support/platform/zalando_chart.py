@@ -12,7 +12,7 @@ from typing import Any
 import yaml
 
 from pgherd.api.crd import crds
-from pgherd.zalando.chart.values import DEFAULTS, SECTIONS
+from pgherd.cli.helm_values.values import DEFAULTS, SECTIONS
 from tests.pgherd.api.nodes import reference_options
 
 NAME, RBAC = "postgres-operator", "rbac.authorization.k8s.io"

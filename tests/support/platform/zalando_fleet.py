@@ -18,8 +18,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from pgherd.cli.helm_values.values import DEFAULTS
 from pgherd.kube.resources import resource_of
-from pgherd.zalando.chart.values import DEFAULTS
 from tests.pgherd.desired.golden.files import load, objects
 from tests.support.host.tools import require
 from tests.support.platform.clusters import Cluster

@@ -16,8 +16,8 @@ from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.cli.application import app
-from pgherd.zalando.chart.conversion import CHART_SETS, convert
-from pgherd.zalando.chart.values import SECTIONS
+from pgherd.cli.helm_values.conversion import CHART_SETS, convert
+from pgherd.cli.helm_values.values import SECTIONS
 from tests.support.platform.zalando_chart import chart_defaults
 from tests.system.chart.conftest import CHART, Helm
 

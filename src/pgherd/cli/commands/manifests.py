@@ -82,8 +82,8 @@ def helm_values(
     With --configuration, the release and all options that the file omits come from the installation.
     """
     from pgherd.cli import config as config_
-    from pgherd.zalando.chart import conversion
-    from pgherd.zalando.chart.installation import installation_of
+    from pgherd.cli.helm_values import conversion
+    from pgherd.cli.helm_values.installation import installation_of
 
     if len(files) > 1:
         raise typer.BadParameter("takes one file. helm get values RELEASE -o yaml merges several", param_hint="-f")

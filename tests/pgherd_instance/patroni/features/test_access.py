@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from pgherd.zalando.http_api.configuration import is_from_here as operator_trusts
+from pgherd.server.zalando_api.configuration import is_from_here as operator_trusts
 from pgherd_instance.patroni.features.access import is_from_here as patroni_trusts
 
 

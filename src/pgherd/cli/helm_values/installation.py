@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pgherd.api.configuration.options import all_options
+from pgherd.cli.helm_values.values_file import CHART
 from pgherd.client.objects import at_path
 from pgherd.client.settings import CONFIG_MAP, Settings
-from pgherd.zalando.chart.values_file import CHART
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from pgherd.zalando.chart.values import DEFAULTS
+from pgherd.cli.helm_values.values import DEFAULTS
 
 Version = tuple[int, ...]
 """One to three numbers. A range such as ``1.15.x`` has only those that it fixes."""

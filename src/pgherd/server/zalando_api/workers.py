@@ -30,7 +30,7 @@ from pgherd.kube.queue import Priority, Waiting
 from pgherd.kube.resources import POSTGRESQLS, Resource
 from pgherd.lanes import computed
 from pgherd.observe.manifest import as_object, read_status
-from pgherd.zalando.http_api.times import rfc3339
+from pgherd.server.zalando_api.times import rfc3339
 
 QUIET = 0.5
 """Seconds: twice as long as an informer lets events gather."""

@@ -25,12 +25,12 @@ from pgherd.facts.redaction import redacted
 from pgherd.lanes import computed
 from pgherd.observe.manifest import read_status
 from pgherd.plain_http import http_get
-from pgherd.zalando.http_api import configuration
-from pgherd.zalando.http_api.clusters import Clusters, error_of, team_of
-from pgherd.zalando.http_api.configuration import Start
-from pgherd.zalando.http_api.log_lines import LogLine, LogLines
-from pgherd.zalando.http_api.times import rfc3339
-from pgherd.zalando.http_api.workers import IDLE, Workers
+from pgherd.server.zalando_api import configuration
+from pgherd.server.zalando_api.clusters import Clusters, error_of, team_of
+from pgherd.server.zalando_api.configuration import Start
+from pgherd.server.zalando_api.log_lines import LogLine, LogLines
+from pgherd.server.zalando_api.times import rfc3339
+from pgherd.server.zalando_api.workers import IDLE, Workers
 
 PREFIXES = frozenset({"status", "config", "clusters", "workers", "databases"})
 RELAYED = "X-Pgherd-Relayed"

@@ -25,21 +25,21 @@ Replica = Annotated[str, typer.Option("--replica", "-r", help="Number of a repli
 
 def check(context: typer.Context) -> None:
     """Check that the postgresql CRD is installed."""
-    from pgherd.zalando.plugin import verbs
+    from pgherd.cli.kubectl_pg import verbs
 
     run(verbs.check(invocation_of(context)))
 
 
 def create(context: typer.Context, file: File) -> None:
     """Create a cluster."""
-    from pgherd.zalando.plugin import verbs
+    from pgherd.cli.kubectl_pg import verbs
 
     run(verbs.send(invocation_of(context), file, exists=False))
 
 
 def update(context: typer.Context, file: File, yes: Yes = False) -> None:
     """Update a cluster from its manifest."""
-    from pgherd.zalando.plugin import verbs
+    from pgherd.cli.kubectl_pg import verbs
 
     run(verbs.send(invocation_of(context), file, exists=True, yes=yes))
 
@@ -51,7 +51,7 @@ def delete(
     yes: Yes = False,
 ) -> None:
     """Delete a cluster by name or manifest."""
-    from pgherd.zalando.plugin import verbs
+    from pgherd.cli.kubectl_pg import verbs
 
     if bool(name) == bool(file):
         raise typer.BadParameter("name a cluster, or its manifest with -f")
@@ -72,7 +72,7 @@ def scale(
     yes: Yes = False,
 ) -> None:
     """Change the number of members."""
-    from pgherd.zalando.plugin import verbs
+    from pgherd.cli.kubectl_pg import verbs
 
     run(verbs.scale(invocation_of(context), cluster, members, yes=yes))
 
@@ -84,7 +84,7 @@ def add_user(
     privileges: Annotated[str, typer.Option("--privileges", "-p", help="For example CREATEDB,CREATEROLE.")] = "",
 ) -> None:
     """Add a role, or give it further flags."""
-    from pgherd.zalando.plugin import verbs
+    from pgherd.cli.kubectl_pg import verbs
 
     run(verbs.add_user(invocation_of(context), cluster, name, privileges))
 
@@ -96,7 +96,7 @@ def add_db(
     cluster: Cluster,
 ) -> None:
     """Add a database."""
-    from pgherd.zalando.plugin import verbs
+    from pgherd.cli.kubectl_pg import verbs
 
     run(verbs.add_database(invocation_of(context), cluster, name, owner))
 
@@ -107,7 +107,7 @@ def ext_volume(
     cluster: Cluster,
 ) -> None:
     """Enlarge the volumes."""
-    from pgherd.zalando.plugin import verbs
+    from pgherd.cli.kubectl_pg import verbs
 
     run(verbs.enlarge(invocation_of(context), cluster, size))
 
@@ -122,7 +122,7 @@ def connect(  # noqa: PLR0913 - the parameters of a command are its options
     database: Annotated[str, typer.Option("--database", "-d", help="Database. Default: the role's name.")] = "",
 ) -> None:
     """Open a shell or psql in a pod: the primary's, or a replica's."""
-    from pgherd.zalando.plugin import verbs
+    from pgherd.cli.kubectl_pg import verbs
 
     place = verbs.Place(cluster, primary=master, replica=replica)
     argv = verbs.psql(user, database) if psql else verbs.SHELL
@@ -137,7 +137,7 @@ def logs(
     operator: Annotated[bool, typer.Option("--operator", "-o", help="Show the operator's log.")] = False,
 ) -> None:
     """Follow the log of a member or of the operator."""
-    from pgherd.zalando.plugin import verbs
+    from pgherd.cli.kubectl_pg import verbs
 
     if bool(cluster) == operator:
         raise typer.BadParameter("name a cluster with -c, or the operator with -o")

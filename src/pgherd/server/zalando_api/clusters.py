@@ -20,7 +20,7 @@ from pgherd.kube.client import Kube
 from pgherd.kube.resources import DISRUPTION_BUDGETS, ENDPOINTS, POSTGRESQLS, SERVICES, STATEFUL_SETS, Ref
 from pgherd.observe.history import read_history
 from pgherd.observe.manifest import read_status
-from pgherd.zalando.http_api.times import go_time
+from pgherd.server.zalando_api.times import go_time
 
 
 @dataclass(frozen=True)

@@ -21,14 +21,14 @@ from pgherd.api.configuration.configmap import base_type, decode
 from pgherd.api.configuration.options import Option, all_options
 from pgherd.api.configuration.removed import REMOVED_OPTIONS, is_former_default
 from pgherd.cli import output
+from pgherd.cli.helm_values.installation import Installation
+from pgherd.cli.helm_values.releases import ASSUMED, RELEASES, Release, dotted, nearest_release, version_of
+from pgherd.cli.helm_values.values import DEFAULTS, SECTIONS
+from pgherd.cli.helm_values.values_file import Values, read_values
 from pgherd.client.manifests.line_numbers import is_template
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.errors import PgherdError
 from pgherd.fields.suggestions import nearest
-from pgherd.zalando.chart.installation import Installation
-from pgherd.zalando.chart.releases import ASSUMED, RELEASES, Release, dotted, nearest_release, version_of
-from pgherd.zalando.chart.values import DEFAULTS, SECTIONS
-from pgherd.zalando.chart.values_file import Values, read_values
 
 CHART_SETS = (
     "docker_image",

@@ -11,11 +11,11 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 from typing import Any
 
+from pgherd.cli.helm_values.values import SECTIONS
 from pgherd.client.manifests.files import read_text
 from pgherd.client.manifests.line_numbers import documents
 from pgherd.client.objects import at_path
 from pgherd.errors import PgherdError
-from pgherd.zalando.chart.values import SECTIONS
 
 Values = dict[str, Any]
 

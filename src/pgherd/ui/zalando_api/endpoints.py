@@ -27,9 +27,9 @@ from pgherd.kube.resources import DEPLOYMENTS, PODS, POSTGRESQLS, SERVICES, STAT
 from pgherd.plain_http import http_get
 from pgherd.ui.fleet import Row
 from pgherd.ui.page_request import PageRequest, failure
-from pgherd.zalando.ui_api.settings import teams, ui_configuration
-from pgherd.zalando.ui_api.summaries import base_backup, summary
-from pgherd.zalando.ui_api.updates import check_name, patch_of
+from pgherd.ui.zalando_api.settings import teams, ui_configuration
+from pgherd.ui.zalando_api.summaries import base_backup, summary
+from pgherd.ui.zalando_api.updates import check_name, patch_of
 
 Handler = Callable[[PageRequest], Awaitable[Any]]
 PATIENCE = 10.0

@@ -11,7 +11,7 @@ from typing import Any
 
 from pgherd.client.objects import at_path
 from pgherd.errors import Fault, ManifestError
-from pgherd.zalando.ui_api.summaries import LOAD_BALANCERS
+from pgherd.ui.zalando_api.summaries import LOAD_BALANCERS
 
 SWITCHES = (*LOAD_BALANCERS, "enableConnectionPooler", "enableReplicaConnectionPooler")
 REPLACED = ("users", "databases")

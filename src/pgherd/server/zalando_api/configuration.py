@@ -22,7 +22,7 @@ from pgherd.api.configuration.options import all_options, value_of
 from pgherd.facts.named_objects import InfrastructureRole
 from pgherd.facts.redaction import HIDDEN, redacted
 from pgherd.facts.secret import Secret
-from pgherd.zalando.http_api.times import go_duration
+from pgherd.server.zalando_api.times import go_duration
 
 API_TOKEN = "PGHERD_API_TOKEN"
 """Environment variable with the token."""
