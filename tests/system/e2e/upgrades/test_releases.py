@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from pgherd.cli.local.home import IMAGE
+from pgjobs.member_settings import KEPT_DEFAULTS, SECTION
 from tests.support.host.releases import VERSION_0_3, VERSION_0_4
 from tests.support.kube.operation_objects import ask, begin, ended, objects, unfinished
 from tests.support.platform.clusters import Cluster, Writer
@@ -57,11 +58,16 @@ def begin_logical_upgrade(machine: LocalkubePlatform, cluster: Cluster) -> None:
 def test_an_update_changes_no_setting_until_the_manifest_asks(machine: LocalkubePlatform) -> None:
     def state() -> tuple[Any, ...]:
         stored = machine.api.get(f"{machine.core}/configmaps/{cluster.name}-config")["metadata"]["annotations"]
+        configuration = json.loads(stored["config"])
+        # The update records the defaults that the cluster keeps. That is no setting.
+        own = configuration["postgresql"].pop(SECTION, {})
+        own.pop(KEPT_DEFAULTS, None)
         return (
             cluster.uids(),
             cluster.ask("SELECT pg_postmaster_start_time()"),
             cluster.ask("SELECT json_object_agg(name, setting) FROM pg_settings"),
-            json.loads(stored["config"]),
+            configuration,
+            own,
         )
 
     def change(**spec: Any) -> None:
