@@ -75,8 +75,8 @@ class RestoreArguments(CutoverArguments, frozen=True, kw_only=True):
 class DeletionArguments(CutoverArguments, frozen=True, kw_only=True):
     """The arguments of ``delete-previous-data``."""
 
-    identifiers: tuple[str, ...] | None = None
-    """The system identifiers of the data to delete. None means all."""
+    identifiers: tuple[str, ...] = ()
+    """The system identifiers of the data to delete."""
     only_carried: bool = False
     """Refuse data whose own record does not say that an upgrade has carried its rows."""
     diverged: bool = False

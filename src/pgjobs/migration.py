@@ -108,7 +108,7 @@ class MigrationResult(Struct, frozen=True, kw_only=True):
 
     stalls: list[str] = []
     waited: float | None = None
-    """Longest wait of a client that the guard has seen, in seconds. Older images do not report it."""
+    """Longest wait of a client that the guard has seen, in seconds."""
 
 
 def role_of(job: str) -> str:

@@ -18,7 +18,6 @@ class SamplesArguments(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The arguments of ``read-samples``. Its result is a :class:`pgdiagnosis.report.Report`.
 
     Without any argument, the report has only the incidents. ``statement`` and ``trends`` ask for only that part.
-    Older images ignore both, and describe everything.
     """
 
     seconds: int | None = None
@@ -44,7 +43,7 @@ class ArchiveArguments(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class ArchiveEntry(TypedDict):
-    """The archive of one cluster and major version. Older images lack the optional keys.
+    """The archive of one cluster and major version.
 
     :mod:`pgarchive` defines the documents in ``backups``, ``windows``, ``history`` and ``owner``.
     """
@@ -56,7 +55,5 @@ class ArchiveEntry(TypedDict):
     location: NotRequired[Mapping[str, Any]]
     history: NotRequired[Any]
     owner: NotRequired[Mapping[str, Any] | None]
-    copy: NotRequired[bool]
-    """True if it is from the second store. An older image ignores that argument."""
     foreign: NotRequired[bool]
     """True if the cluster that asks may not write to this archive."""

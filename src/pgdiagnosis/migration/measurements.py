@@ -67,8 +67,8 @@ class Measurements(Struct, frozen=True, kw_only=True):
     disk: list[tuple[float, int]]
     lockers: tuple[str, ...] = ()
     """Functions whose source has a command of :data:`UNTRIGGERED`."""
-    opaque: tuple[str, ...] | None = None
-    """The uses that can hide a lock (:mod:`pgdiagnosis.migration.opaque`). Older images do not report them."""
+    opaque: tuple[str, ...] = ()
+    """The uses that can hide a lock (:mod:`pgdiagnosis.migration.opaque`)."""
     sequences: dict[str, list[str]] = {}
     """Name of a sequence → the tables whose new rows take a value from it."""
     unseen: tuple[str, ...] = ()

@@ -69,7 +69,7 @@ def judge_statements(records: Iterable[Record], measured: Measurements, max_wait
         own[hold.step].append(hold)
     rewrites, names = _rewrites(steps, measured, own), {relation.name for relation in measured.relations.values()}
     long_holds = [hold for hold in holds if hold.end - hold.start > max_wait / 2]
-    opaque = set(opaque_steps(steps, measured.opaque or ()))
+    opaque = set(opaque_steps(steps, measured.opaque))
     found: dict[tuple[str, Verdict, str], JudgedStatement] = {}
     for step in steps:
         locks = _locks(step, own.get(step, ()), max_wait)

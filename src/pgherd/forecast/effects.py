@@ -282,7 +282,7 @@ def _drop_previous_data(world: World, step: DeletePreviousData | NameData) -> No
 def _without_diverged(instance: Instance, step: DeletePreviousData) -> Instance:
     if (member := instance.member) is None:
         return instance
-    staying = [one._asdict() for one in member.diverged if one.name not in (step.identifiers or ())]
+    staying = [one._asdict() for one in member.diverged if one.name not in step.identifiers]
     return replace(instance, member=replace(member, tags={**member.tags, diverged.TAG: staying}))
 
 

@@ -100,7 +100,7 @@ def _why_not_discard(observed: Observed, step: Step, release: Release) -> str:
             return _why_not_discard(observed, step.step, release)
         case DeletePreviousData():
             copies = (kept for kept in previous_copies(observed) if kept.member == step.member)
-            named = (kept for kept in copies if step.identifiers is None or kept.copy.identifier in step.identifiers)
+            named = (kept for kept in copies if kept.copy.identifier in step.identifiers)
             reasons = [why_kept(observed, kept, step.deletion) for kept in named]
         case RebuildMember():
             return ""  # Patroni empties only the data directory

@@ -13,7 +13,7 @@ from pgherd.client.views.figures import Trends
 from pgherd.ui import plot
 from pgherd.ui.clock import Clock
 from pgherd.ui.plot import Layer
-from pgherd.ui.small_charts import FIGURE, OLD_IMAGE, Axis, SmallChart, ends
+from pgherd.ui.small_charts import FIGURE, Axis, SmallChart, ends
 
 HOUR, DAY = 3600, 86400
 MIN_OBSERVED = 600
@@ -59,7 +59,7 @@ def disk(trends: Trends, clock: Clock) -> SmallChart:
     """Draw the use of the volume. On a shared disk, that would show other programs, so the databases are drawn."""
     space = trends.report.space
     if not space:
-        return SmallChart("Disk", note=OLD_IMAGE)
+        return SmallChart("Disk", note="not recorded yet")
     last = space[-1]
     intervals = [_Interval(one.at, one.at - before.at) for before, one in zip((space[0], *space), space, strict=False)]
     if trends.is_shared:

@@ -14,7 +14,6 @@ from pgherd.ui.clock import Clock
 from pgherd.ui.load_chart import by_wait
 from pgherd.ui.plot import Area, Interval, Layer
 
-OLD_IMAGE = "not recorded by this pod's image"
 UNKNOWN = "\N{EN DASH}"
 FIGURE = "figure"
 """Color of a chart's only layer."""
@@ -91,26 +90,26 @@ def load(report: Report, clock: Clock) -> SmallChart:
 
 def transactions(report: Report, clock: Clock) -> SmallChart:
     values = [point.transactions for point in report.series]
-    return _of_member(report, clock, ("Transactions", "per second"), values, units.number)
+    return Axis(report.series, report.at, clock).line("Transactions", "per second", values, units.number)
 
 
 def connections(report: Report, clock: Clock) -> SmallChart:
     note = f"of {report.state.connection_limit} allowed" if report.state.connection_limit else ""
     values = [point.connections for point in report.series]
-    return _of_member(report, clock, ("Connections", note), values, units.number)
+    return Axis(report.series, report.at, clock).line("Connections", note, values, units.number)
 
 
 def of_performance(report: Report, clock: Clock) -> list[SmallChart]:
     """Return the charts below the load. There are none if the series has too few points."""
     if len(report.series) < 2:
         return []
-    cpus = report.state.cpu_limit or report.state.cpus
+    axis, cpus = Axis(report.series, report.at, clock), report.state.cpu_limit or report.state.cpus
     cpu, wal = [point.cpu for point in report.series], [point.wal for point in report.series]
     return [
         transactions(report, clock),
         connections(report, clock),
-        _of_member(report, clock, ("CPU", f"of {cpus:g}, used by sessions"), cpu, units.number),
-        _of_member(report, clock, ("WAL", "written to disk per second"), wal, units.size),
+        axis.line("CPU", f"of {cpus:g}, used by sessions", cpu, units.number),
+        axis.line("WAL", "written to disk per second", wal, units.size),
     ]
 
 
@@ -131,15 +130,6 @@ def of_statement(statement: StatementHistory, clock: Clock) -> list[SmallChart]:
         chart("Time", "per call", "mean", units.duration, None),
         chart("Blocks", "per call", "blocks", units.number, None),
     ]
-
-
-def _of_member(
-    report: Report, clock: Clock, words: tuple[str, str], values: plot.Values, form: Callable[[float], str]
-) -> SmallChart:
-    # A report with a state but without the connections in its series comes from an older image.
-    if report.state.connection_limit and all(point.connections is None for point in report.series):
-        return SmallChart(words[0], note=OLD_IMAGE)
-    return Axis(report.series, report.at, clock).line(*words, values, form)
 
 
 def _unit(size: float) -> float:

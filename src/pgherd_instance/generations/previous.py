@@ -55,10 +55,9 @@ def require_none(layout: VolumeLayout) -> None:
         )
 
 
-def named(layout: InstanceLayout, identifiers: Container[str] | None) -> list[Path]:
-    """Return the previous data with these system identifiers, and all remnants. None names everything."""
-    found = layout.all_previous()
-    return [one for one in found if identifiers is None or is_remnant(one) or identifier(layout, one) in identifiers]
+def named(layout: InstanceLayout, identifiers: Container[str]) -> list[Path]:
+    """Return the previous data with these system identifiers, and all remnants."""
+    return [one for one in layout.all_previous() if is_remnant(one) or identifier(layout, one) in identifiers]
 
 
 def make_room(layout: VolumeLayout, own: str) -> None:

@@ -80,12 +80,6 @@ def test_each_split_has_the_whole_load_and_the_clients_in_the_pooler(split: str)
     assert MARKUP not in page
 
 
-def test_an_older_image_is_named_instead_of_an_empty_split() -> None:
-    seen = replace(report([quiet(10), quiet(20)], None, [], 20), splits={})
-    assert "records the load only by wait" in render(seen, "role")
-    assert "records the load only by wait" not in render(seen)
-
-
 def test_a_statement_opens_at_the_same_member_time_and_period() -> None:
     seen, question = report([quiet()], quiet(), [], 10_000), Question(datetime.fromtimestamp(10_000, UTC), 10_800)
     link = "/statement?member=acid-a-0&amp;period=10800&amp;at=1970-01-01T02%3A46%3A40%2B00%3A00&amp;key=lookup"

@@ -13,7 +13,7 @@ from pgherd.facts.reports.data_volume import DataVolume
 from pgherd.ui.clock import Clock
 from pgherd.ui.disk_chart import DAY, HOUR, disk
 from pgherd.ui.overview_charts import drawn
-from pgherd.ui.small_charts import OLD_IMAGE
+from pgherd.ui.small_charts import UNKNOWN
 from tests.pgdiagnosis.frames import quiet
 
 CLOCK, GB = Clock(datetime.now(UTC), "UTC"), 2**30
@@ -41,10 +41,10 @@ def test_each_chart_has_the_latest_figure() -> None:
     assert "WAL volume 40" in drawn(with_wal, CLOCK).charts[-1].note
 
 
-def test_an_older_image_has_only_the_load() -> None:
+def test_stored_frames_without_other_figures_have_only_the_load() -> None:
     series = tuple(Point(end, 10, {"cpu": 1}) for end in (10, 20))
     load, *others = drawn(Trends("acid-a-0", Report(20, state=STATE, series=series)), CLOCK).charts
-    assert (load.value, [(chart.note, chart.areas) for chart in others]) == ("1", [(OLD_IMAGE, ())] * 3)
+    assert (load.value, [chart.value for chart in others[:2]]) == ("1", [UNKNOWN] * 2)
     assert "too few samples" in drawn(Trends("acid-a-0", Report()), CLOCK).problem
 
 

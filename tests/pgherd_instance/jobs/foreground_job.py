@@ -36,12 +36,16 @@ def run(arguments: Sequence[str]) -> int:
     # The first releases lack these modules.
     import pgjobs
     from pgherd_instance.jobs import main, spilo_command
+    from pgherd_instance.jobs.runner import Job
+    from pgherd_instance.postgres.data_directory import identifier
     from pgjobs import Goal, Request
-    from pgjobs.cutover import CutoverArguments, RestoreArguments, UpgradeArguments
+    from pgjobs.cutover import CutoverArguments, DeletionArguments, RestoreArguments, UpgradeArguments
 
     options = parse(arguments)
     if options.confirm:
-        main.handle(Request(kind=pgjobs.DELETE_PREVIOUS_DATA))
+        layout = Job(Request(kind=pgjobs.DELETE_PREVIOUS_DATA)).layout
+        kept = tuple(identifier(layout, one) for one in layout.all_previous())
+        main.handle(Request.of(pgjobs.DELETE_PREVIOUS_DATA, DeletionArguments(identifiers=kept)))
         return 0
     if options.give_up or options.go:
         main.handle(Request(kind=pgjobs.UPGRADE, goal=Goal.CANCEL if options.give_up else Goal.PAUSE))

@@ -45,7 +45,7 @@ STALLS, FAILED = 1, 2
 """Exit statuses."""
 LIFETIME = timedelta(hours=12)
 """After this time, the operator deletes the clone of a command line that was killed."""
-OLDER_IMAGE = "brief locks in triggers and nested functions: the clone's image is older than this command"
+
 INDENT = " " * 19
 MAX_STATEMENT_LENGTH = 160
 
@@ -130,9 +130,8 @@ async def _measure(session: Session, clone: str, settings: MigrationSettings, to
         stopped = await observer.ask(Request(kind=STOP))
         measured = msgspec.convert(stopped, Measurements, str_keys=True)
         records = await _records(observer)
-    unseen = measured.unseen if measured.opaque is not None else (*measured.unseen, OLDER_IMAGE)
     return Rehearsal(
-        running.result(), settings.max_wait, judge_statements(records, measured, settings.max_wait), unseen
+        running.result(), settings.max_wait, judge_statements(records, measured, settings.max_wait), measured.unseen
     )
 
 

@@ -40,8 +40,6 @@ async def copy_content(session: Session, name: str) -> ArchiveContent:
             raise PgherdError(f"{reader.pod} cannot read spec.backup.copy: {error}") from None
         except KubernetesError:
             continue
-        if not all(archive.get("copy") for archive in archives):
-            raise PgherdError(f"spec.backup.copy is not known to the image of {reader.pod}")
         break
     else:
         archives = await read_archives(session, name, copy=True)

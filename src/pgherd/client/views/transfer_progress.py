@@ -10,7 +10,7 @@ import msgspec
 from pgherd.client.refusals import explained
 from pgherd.client.session import Session
 from pgherd.client.transfers.state import State
-from pgherd.errors import Forbidden, PgherdError, UnknownJob
+from pgherd.errors import Forbidden, PgherdError
 from pgherd.kube.jobs import submit
 from pgherd.kube.resources import PODS
 from pgjobs import READ_TRANSFER, Request
@@ -46,10 +46,6 @@ async def read_details(session: Session, state: State, selection: Selection) -> 
     request = Request.of(READ_TRANSFER, arguments)
     try:
         progress = msgspec.convert(await submit(session.kube, pod, request, timeout=TIMEOUT, reads=True), Progress)
-    except UnknownJob:
-        fix = "use pgherd's image of this release"
-        too_old = f"The image of {state.leader} is too old to report tables, lag and differences"
-        return _from_report(state, f"{too_old}. The steps and the buttons work. To fix: {fix}")
     except Forbidden as refusal:
         return _from_report(state, f"{MISSING}: {explained(refusal)}")
     except (PgherdError, msgspec.ValidationError) as error:

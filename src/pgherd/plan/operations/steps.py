@@ -261,8 +261,8 @@ class DeletePreviousData(SubmitJob):
     deletion: Deletion
 
     @property
-    def identifiers(self) -> tuple[str, ...] | None:
-        """The system identifiers of the data to delete. None means all."""
+    def identifiers(self) -> tuple[str, ...]:
+        """The system identifiers of the data to delete."""
         return self.request.arguments_as(DeletionArguments).identifiers
 
     def describe(self) -> str:

@@ -108,8 +108,6 @@ def _entries(environment: Environment, which: str, suffix: str) -> Iterator[tupl
                 location=_location(environment, variables),
                 history=catalog.history.document,
             )
-            if which == COPY:
-                entry["copy"] = True
             yield _last_use(directory), entry
 
 

@@ -30,7 +30,7 @@ def answer(request: Request) -> None:
 def delete(layout: InstanceLayout, arguments: DeletionArguments) -> None:
     """Delete the named data, and end the replication to it."""
     if arguments.diverged:
-        diverged.give_up(layout, arguments.identifiers or ())
+        diverged.give_up(layout, arguments.identifiers)
         return
     cause = Cause.CARRIED if arguments.only_carried else Cause.CONFIRMED
     directories, note = previous.named(layout, arguments.identifiers), rollback.read(layout)

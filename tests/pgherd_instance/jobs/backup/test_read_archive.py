@@ -79,7 +79,7 @@ def test_the_copy_is_listed_by_itself_and_an_unreachable_one_is_named_at_once(
     store_rolled_back_upgrade(bucket.parent / f"offsite/spilo/acid-x/{uid}/wal", ROLLED_BACK)
     assert read_archive.main(["--copy"]) == 0
     listed = json.loads(capsys.readouterr().out)
-    assert [(entry["uid"], entry["major"], entry["copy"]) for entry in listed] == [(uid, "17", True), (uid, "18", True)]
+    assert [(entry["uid"], entry["major"]) for entry in listed] == [(uid, "17"), (uid, "18")]
 
     closed = {"WAL_S3_BUCKET": "offsite", "AWS_ENDPOINT": f"http://127.0.0.1:{free_port('127.0.0.1')}", **S3_KEYS}
     for name, value in closed.items():

@@ -61,11 +61,12 @@ def test_only_the_named_data_goes(
     assert f"with the system identifier {named}, because the user has given it up" in caplog.text
 
 
-def test_an_earlier_operator_names_nothing_and_means_all(layout: InstanceLayout, generations: list[Path]) -> None:
+def test_a_request_that_names_nothing_deletes_nothing(layout: InstanceLayout, generations: list[Path]) -> None:
     for data in generations:
         keep(layout, data)
+    kept = layout.all_previous()
     delete(layout, DeletionArguments())
-    assert layout.all_previous() == []
+    assert layout.all_previous() == kept != []
 
 
 def test_only_the_user_deletes_unique_rows(layout: InstanceLayout, generations: list[Path]) -> None:
