@@ -222,7 +222,8 @@ def _of_primary(own: Own, record: Record, leader: Server | None, source: Source)
         record = record._replace(end=ZERO, witnesses=())
         if isinstance(source, SourceServer):
             # A promotion that the source has decided earlier may still arrive.
-            has_given_up = source.follows and not source.claims and not (source.record and source.record.asks)
+            theirs = source.record or Record("")
+            has_given_up = source.follows and not (source.claims or theirs.asks or theirs.watches)
             is_settled |= has_given_up or source.position.identifier != leader.position.identifier
     return record._replace(rival="", replaces=False) if is_settled else record
 

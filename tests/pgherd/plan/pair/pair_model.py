@@ -267,14 +267,14 @@ class Pair:
         if any(one.patch or one.late or one.told.is_standby == one.is_primary for one in (a, b)):
             return False
         if world.link == LOST:
-            return all(one.writes for one in (a, b) if one.wants_writes)
+            return all(one.writes for one in (a, b) if one.wants_writes and not one.is_replaced)
         pairs = ((a, b), (b, a))
         if a.writes and b.writes:
             return False
-        if a.is_replaced and b.is_replaced:
-            return True
-        if any(one.writes and (two.is_replaced or not one.wal.reaches(two.best.end)) for one, two in pairs):
-            return bool(world.note) or a.is_replaced or b.is_replaced  # both keep their rows until the user chooses
+        if a.is_replaced or b.is_replaced:
+            return True  # it keeps its rows, and names the user's choices
+        if world.note and any(one.writes and not one.wal.reaches(two.best.end) for one, two in pairs):
+            return True  # both keep their rows until the user chooses
         if a.wants_writes and b.wants_writes:
             return a.writes != b.writes and a.wal == b.wal
         has_all = all(one.wal.reaches(commit) for one in (a, b) for commit in world.commits)
