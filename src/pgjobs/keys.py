@@ -385,7 +385,10 @@ STARTS_ALONE = _annotation(
     "pgherd.io/asleep", _CLAIM, _OPERATOR, "This is member 0, and no member has led since, so it starts alone."
 )
 STARTING = _annotation(
-    "pgherd.io/starting", _CLAIM, _OPERATOR, "The cluster was started from zero members, and has had no leader since."
+    "pgherd.io/starting",
+    _CLAIM,
+    _OPERATOR,
+    "No member has led since the cluster was stopped. This member runs until one does.",
 )
 SWITCHOVER_POSTPONED = _annotation(
     "pgherd.io/switchover-postponed",

@@ -77,6 +77,7 @@ class Observed:
     ``source_cluster``, ``source``: what a standby cluster follows or is to follow; its server is asked only while the
     right to write may move. ``servers``: member → what its PostgreSQL has answered at that time.
     ``followers``: its standby clusters, and those that were promoted in its place.
+    ``siblings``: the other standbys of its source, and those that were promoted.
     ``partner``: the cluster of this namespace that it follows, or last followed.
     ``has_deletion_policies``: true if the admission policies are installed; read only for a cluster that needs them.
     ``account_role``: the IAM role of the pods' account; None if the account was not read.
@@ -115,6 +116,7 @@ class Observed:
     logins: tuple[PendingLogin, ...] = ()
     source_cluster: SourceCluster = field(default_factory=SourceCluster)
     followers: tuple[Follower, ...] = ()
+    siblings: tuple[Follower, ...] = ()
     partner: Partner | None = None
     source: Source = NOT_ASKED
     servers: Mapping[str, Server] = field(default_factory=dict)

@@ -46,8 +46,10 @@ class SourceCluster:
             return Alive("its manifest starts it again")
         if self.state is RunState.STOPPING:
             return Alive("it has not stopped yet, so a pod may still start")
-        position = self.stopped_at or self.noted_stop
-        return Stopped(reason, end=None if position.lacks_end else position.lsn) if position else Silent(reason)
+        if (position := self.stopped_at or self.noted_stop) is None:
+            return Silent(reason)
+        is_held = self.state is RunState.STOPPED
+        return Stopped(reason, end=None if position.lacks_end else position.lsn, is_held=is_held)
 
 
 class Follower(NamedTuple):
@@ -133,6 +135,8 @@ class Stopped(Silent):
     """A source that is silent, but not lost: its commits are on its volumes. They end at ``end``; None if unknown."""
 
     end: int | None = None
+    is_held: bool = False
+    """True if it still exists without members, so that this operator decides about its start."""
 
 
 Source = SourceServer | Unknown

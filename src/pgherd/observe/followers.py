@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
@@ -19,7 +19,7 @@ from pgherd.facts.source import Follower
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import POSTGRESQLS
-from pgherd.observe.patroni_state import RESOURCES, record_of
+from pgherd.observe.patroni_state import RESOURCES, configuration_with_record
 from pgherd.observe.source_cluster import cached_members, cached_state, service_name
 from pgjobs.keys import RECOVERY_REVIEWED, SOURCE_IS_GONE
 from pgjobs.writer import record_in
@@ -35,8 +35,20 @@ def is_about_to_start(observed: Observed, config: OperatorConfiguration) -> bool
 
 def followers(caches: Caches, observed: Observed) -> Iterator[Follower]:
     """Yield the clusters whose record names this one."""
+    return _read(caches, observed, candidates(caches, observed.resource) if observed.resource is not None else set())
+
+
+def siblings(caches: Caches, observed: Observed) -> Iterator[Follower]:
+    """Yield the other clusters with this one's data whose record names the same source."""
+    section, record = observed.dynamic.get(SECTION), record_in(observed.dynamic)
+    terms = (record.partner, section.get("host") or "") if section and record is not None else ()
+    keys = _naming(caches, filter(None, terms)) - {observed.key, observed.source_cluster.key}
+    return (one for one in _read(caches, observed, keys) if one.has_same_data)
+
+
+def _read(caches: Caches, observed: Observed, keys: set[Key]) -> Iterator[Follower]:
     identifier = observed.known_state.identifier
-    for key in sorted(candidates(caches, observed.resource)) if observed.resource is not None else ():
+    for key in sorted(keys):
         other, state = caches.get(POSTGRESQLS, *key), cached_state(caches, key)
         stored, has_same_data = state.configuration, bool(identifier) and state.identifier == identifier
         if other is None or isinstance(stored, Unknown) or (record := record_in(stored)) is None:
@@ -58,14 +70,21 @@ def followers(caches: Caches, observed: Observed) -> Iterator[Follower]:
 
 def candidates(caches: Caches, own: PostgresqlResource) -> set[Key]:
     """Return the clusters that have stored a record with this cluster's UID or name."""
+    return _naming(caches, (own.metadata.uid, str(own.key), f"{own.key}-repl")) - {own.key}
+
+
+def _naming(caches: Caches, terms: Iterable[str]) -> set[Key]:
     stores = [caches.store(kind) for kind in RESOURCES if caches.has(kind)]
-    terms = (own.metadata.uid, str(own.key), f"{own.key}-repl")
-    found = {store.cluster_of(view) for store in stores for term in terms for view in store.find(_sources, term)}
-    return {key for key in found if key is not None and key != own.key}
+    found = (store.cluster_of(view) for term in terms for store in stores for view in store.find(_sources, term))
+    return set(filter(None, found))
 
 
 def _sources(view: View) -> Iterator[str]:
-    """Yield the partner of a record, and the Service of its rival. A recreated cluster has another UID."""
-    if (record := record_of(view)) is not None:
-        service = service_name(record.rival.rpartition(":")[0], view.metadata.namespace) if record.rival else None
-        yield from (str(term) for term in (record.partner, service) if term)
+    """Yield the source's names in a stored configuration. A recreated one has another UID, and a remote one none."""
+    stored = configuration_with_record(view)
+    if (record := record_in(stored)) is not None:
+        rival = record.rival.rpartition(":")[0]
+        service = service_name(rival, view.metadata.namespace) if rival else None
+        section = stored.get(SECTION)
+        host = section.get("host") if isinstance(section, Mapping) else None
+        yield from (str(term) for term in (record.partner, service, rival, host) if term)

@@ -49,7 +49,7 @@ from pgherd.lanes import computed
 from pgherd.observe.backup_key import secret_without_key
 from pgherd.observe.certificate_trial import tls_files
 from pgherd.observe.children import on_request, read_children
-from pgherd.observe.followers import followers
+from pgherd.observe.followers import followers, siblings
 from pgherd.observe.instances import instances
 from pgherd.observe.logins import pending_logins
 from pgherd.observe.manifest import read_manifest
@@ -153,7 +153,8 @@ class Observer:
             },
             account_role=self.surroundings.account_role(key.namespace, config),
         )
-        observed = await self._with_uncached_claims(replace(observed, partner=find_partner(self.caches, observed)))
+        partner, others = find_partner(self.caches, observed), tuple(siblings(self.caches, observed))
+        observed = await self._with_uncached_claims(replace(observed, partner=partner, siblings=others))
         observed = await with_network_policies(self.caches, self.surroundings, observed)
         observed = await with_stale_slices(self.surroundings.kube, observed)
         observed = replace(observed, refusals=await read_refusals(self.surroundings.kube, observed, datetime.now(UTC)))

@@ -27,7 +27,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, Resource
 from pgjobs.keys import ARCHIVED_END, COPY_OF, LOCK_VERSION, UNKNOWN_WAL_END, WAL_END
 from pgjobs.values import parse_time
-from pgjobs.writer import PARAMETER, Record, record_in
+from pgjobs.writer import PARAMETER
 
 if TYPE_CHECKING:  # it imports the models, which reading commands avoid
     from pgherd.facts.observed import Children
@@ -42,11 +42,11 @@ def object_name(cluster: str, key: StateKey) -> str:
     return f"{cluster}-{key}"
 
 
-def record_of(view: View) -> Record | None:
-    """Return the record of the right to write, if this object has Patroni's configuration with one."""
+def configuration_with_record(view: View) -> Mapping[str, Any]:
+    """Return Patroni's configuration on this object if it may have a record of the right to write; else nothing."""
     text = view.metadata.annotations.get("config", "")
     stored = _configuration(text) if PARAMETER in text else NO_CONFIGURATION
-    return None if isinstance(stored, Unknown) else record_in(stored)
+    return {} if isinstance(stored, Unknown) else stored
 
 
 def read_patroni_state(cluster: str, children: Children, unread: Mapping[str, str] = {}) -> PatroniState | Unknown:

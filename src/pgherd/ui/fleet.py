@@ -151,6 +151,8 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
     if not conditions:
         return Health.CHANGING, "not yet reconciled by an operator", False
     ready = conditions.get("Ready", {})
+    if ready.get("reason") in STOPPED:  # no member could report anything
+        conditions = {kind: one for kind, one in conditions.items() if one.get("status") != "Unknown"}
     worst = _worst(conditions)
     if worst is None:
         has_members = ready.get("reason") not in STOPPED

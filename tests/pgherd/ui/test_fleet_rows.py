@@ -128,7 +128,8 @@ def test_a_new_cluster_that_cannot_start_needs_action(why: str) -> None:
 
 
 def test_a_hibernated_cluster_is_in_its_desired_state() -> None:
-    sleeping = row(cluster("asleep", Ready=("False", "Hibernated", "the cluster sleeps")))
+    unknown = ("Unknown", "Unknown", "Patroni is unreachable")
+    sleeping = row(cluster("asleep", Ready=("False", "Hibernated", "the cluster sleeps"), Paused=unknown))
     assert not matters([sleeping], needing_attention=False)
     assert not search([sleeping], "status:not-ok")
     assert search([sleeping], "status:hibernated")

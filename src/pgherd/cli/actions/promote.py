@@ -134,7 +134,8 @@ async def _data_age(session: Session, members: Members) -> str:
     with contextlib.suppress(PgherdError):
         for replayed in await rows(session, leader.name, members.superuser, LAST_COMMIT, timeout=10):
             commit = f" Its last replayed commit is from {replayed}."
-    return f"Its data is {leader.data}.{commit}"
+    loss = "" if _keeps_up(members) else " Any later commits stay on its source, and will be missing here."
+    return f"Its data is {leader.data}.{commit}{loss}"
 
 
 def changed_parameters(view: PatroniCluster | Unknown) -> str:

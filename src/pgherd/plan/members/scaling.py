@@ -11,6 +11,7 @@ unknown (spec lifecycle W-13), unless the cluster has never had data. If the mem
 A missing StatefulSet is created large enough to adopt all existing pods. A cluster that hibernates or is scaled to
 zero first scales down to member 0, which then has every row
 (:mod:`pgherd.plan.stopping.last_leader`), and waits for standby clusters (:mod:`pgherd.plan.stopping.consumers`).
+If no server runs, the members stop together, and start together (:mod:`pgherd.plan.stopping.start_mark`).
 """
 
 from __future__ import annotations
@@ -31,6 +32,7 @@ from pgherd.plan.leadership.only_standby import must_not_commit_alone
 from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Step, Switchover, Wait
 from pgherd.plan.stopping.consumers import await_consumers
+from pgherd.plan.stopping.start_mark import members_to_start
 from pgherd.plan.stopping.start_order import members_with_data_first, starts_alone
 from pgherd.plan.volumes.last_copy import volumes_at_risk
 
@@ -79,6 +81,9 @@ def plan_scale(cluster: Cluster) -> Scale:
     if desired and starts_alone(cluster):
         reason = "member 0 was the last leader, so it starts first"
         return Scale(max(1, current), (Wait(reason=reason, seconds=RECHECK),))
+    if 0 < desired < (marked := members_to_start(cluster.observed)):
+        reason = "any member that has stopped without a leader may have the newest rows, so all start"
+        return Scale(max(marked, current), (Wait(reason=reason, seconds=RECHECK),))
     if desired >= current:
         replicas = members_with_data_first(cluster, current, desired)
         waits = (Wait(reason="members with existing data start first", seconds=RECHECK),)
@@ -87,14 +92,20 @@ def plan_scale(cluster: Cluster) -> Scale:
 
 
 def _stop(cluster: Cluster, current: int) -> Scale:
-    """Scale down to member 0, which then has every row, and then to zero."""
+    """Scale down to member 0, which then has every row, and then to zero. Without any server, all stop together."""
     if current > 1:
-        return _shrink(cluster, current, 1)
+        return Scale(0, disturbs=True) if _runs_no_server(cluster.observed) else _shrink(cluster, current, 1)
     if any(instance.ordinal for instance in cluster.observed.instances):
         return Scale(current, (Wait(reason=STILL_THERE, seconds=RECHECK),), disturbs=True)
     if waits := tuple(await_consumers(cluster.observed, cluster.now)):
         return Scale(current, waits, disturbs=True)
     return Scale(0, disturbs=True)
+
+
+def _runs_no_server(observed: Observed) -> bool:
+    """True if Kubernetes or Patroni shows that for each member. Silence alone proves nothing."""
+    is_down = (one.fails_to_start or not (one.running or one.lost) for one in observed.instances)
+    return observed.statefulset is not None and bool(observed.instances) and all(is_down)
 
 
 def _shrink(cluster: Cluster, current: int, desired: int) -> Scale:

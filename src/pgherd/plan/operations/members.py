@@ -24,6 +24,8 @@ def restart(cluster: Cluster, operation: PostgresOperation) -> Progress:
     members = _members(cluster, operation)
     if isinstance(members, str):
         return failed(members)
+    if not members:
+        return running("no member runs") if operation.status.steps else pending("no member runs")
     for instance in sorted(members, key=lambda instance: (instance.is_leader, instance.ordinal)):
         begun = operation.step(_restart_of(instance))
         if begun is None:

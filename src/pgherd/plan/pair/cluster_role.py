@@ -60,8 +60,10 @@ def plan_cluster_role(cluster: Cluster) -> Iterator[Step | Blocked]:
     if own is None:
         return
     if own.is_standby and own.record is not None and own.record.replaced_by and not cluster.context.is_standby:
-        change = None
+        if (record := decide(own, NOT_ASKED, int(cluster.now.timestamp())).record) and record != own.record:
+            yield record_step(cluster, record, "it notes where its commits end")
         yield Blocked("accepting writes", why_replaced(observed, own.record), alarm=True, needs_user=True)
+        return
     if observed.leader is None or not observed.leader.is_healthy:
         if change is not None:
             yield _blocked(cluster, change, _no_leader(change))
@@ -191,7 +193,12 @@ def _blocked(cluster: Cluster, change: RoleChange, because: str, action: Action 
     The user is needed unless the wait ends by itself, as a handover, a silence, a lag and a failover do.
     """
     observed = cluster.observed
-    is_refused = action in (Action.REFUSE_OTHER_DATA, Action.REFUSE_TO_DISCARD, Action.AWAIT_STOPPED_SOURCE)
+    is_refused = action in (
+        Action.REFUSE_OTHER_DATA,
+        Action.REFUSE_TO_DISCARD,
+        Action.AWAIT_STOPPED_SOURCE,
+        Action.AWAIT_SIBLING,
+    )
     if not change.promotes:
         what = f"following {source_name(observed, cluster.context)}".strip()
         return Blocked(what, because, RECHECK, needs_user=is_refused or not change.host or bool(cannot_follow(cluster)))

@@ -9,8 +9,8 @@ from pgherd.facts.run_state import RunState
 from pgherd.facts.source import Alive, Follower, Silent, SourceCluster, SourceServer, Stopped
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.pair.observation import leader_server, source_name
-from pgherd.plan.pair.right_to_write import Action, Hold
+from pgherd.plan.pair.observation import leader_server, own_state, source_name
+from pgherd.plan.pair.right_to_write import Action, Hold, competitor
 from pgjobs import writer
 from pgjobs.replication import Cause
 from pgjobs.values import format_lsn
@@ -110,6 +110,8 @@ def why_still_standby(cluster: Cluster, action: Action, record: Record) -> str:
         return f"the last WAL of {name} has not arrived. If this lasts, repair the stream; {anyway}"
     if action is Action.AWAIT_STOPPED_SOURCE and isinstance(source, Stopped):
         return _lacks_stopped_wal(observed, source)
+    if action is Action.AWAIT_SIBLING:
+        return _why_only_one(cluster, name)
     if action is Action.REFUSE_OTHER_DATA:
         return (
             f"{name} has the data of another cluster, or was upgraded or restored, and so cannot hand over. To fix: if "
@@ -129,6 +131,18 @@ def why_still_standby(cluster: Cluster, action: Action, record: Record) -> str:
         return f"{name} is silent since {since}, and counts as lost at {until}. If it is gone, run pgherd promote {own}"
     fix = f"To fix: {_cure_of_alive(observed.source_cluster)}; " if isinstance(source, Alive) else ""
     return f"{name} may still accept writes ({source.reason}). {fix}{anyway}"
+
+
+def _why_only_one(cluster: Cluster, source: str) -> str:
+    own, state = cluster.observed.key, own_state(cluster.observed, cluster.context)
+    sibling = competitor(state) if state is not None else None
+    assert sibling is not None
+    other, both = sibling.key, f"pgherd promote {own.name} --force lets both write"
+    if sibling.is_standby:
+        return f"{other.name} is also to be promoted. To fix: give one of the two its spec.standby back; {both}"
+    host = other.name if other.namespace == own.namespace else f"{other.name}.{other.namespace}"
+    follow = f"pgherd set {own.name} standby.standby_host={host}"
+    return f"{other.name} was promoted in the place of {source}. To fix: follow it with {follow}; {both}"
 
 
 def _cure_of_alive(source: SourceCluster) -> str:

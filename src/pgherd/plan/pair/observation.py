@@ -99,6 +99,7 @@ def own_state(observed: Observed, context: Context) -> Own | None:
         is_rival_reviewed=record is not None and is_reviewed(observed, timestamp(record.promoted_at)),
         received=(observed.leader.position or 0) if observed.leader is not None else 0,
         successors=_successors(observed),
+        siblings=observed.siblings,
     )
 
 

@@ -4,7 +4,7 @@
 
 Each standby keeps a :class:`~pgjobs.writer.Record`. A cluster *claims* the right if it accepts writes, or if its record
 names itself. It *holds* the right if it claims it, or if the source's record names it with a higher turn. Its *end* is
-where its own writes have stopped. The first matching row applies, and the last five need a standby with an end.
+where its own writes have stopped. The first matching row applies, and the last six need a standby with an end.
 
 ========================  ====================================================  =================================
 State                     Condition                                             Action
@@ -21,8 +21,11 @@ Asks                      The source has no record, and follows. The leader     
                           has its own end and the source's WAL.
 Asks                      The source is stopped. The leader lacks its end, or   Wait for the user.
                           that end is unknown.
+Asks                      Another standby of the silent source has replaced     Wait for the user.
+                          it, or is to be promoted.
 Asks                      No sign of life for ``SILENCE`` seconds, or           Promote, and watch the source.
-                          since the user has confirmed that it is gone.
+                          since the user has confirmed that it is gone. A
+                          source that is stopped needs neither.
 ========================  ====================================================  =================================
 
 A source that starts or stops gives a sign of life. Patroni starts in its stored role, so a stopped cluster first
@@ -77,6 +80,8 @@ class Own(NamedTuple):
     """The WAL position that the leader reports through Patroni."""
     successors: Sequence[Successor] = ()
     """The standbys that are known to have been promoted during a silence of this cluster."""
+    siblings: Sequence[Follower] = ()
+    """The other standbys of this cluster's source, including those that were promoted."""
 
 
 class Action(Enum):
@@ -100,6 +105,8 @@ class Action(Enum):
     AWAIT_WAL = auto()
     AWAIT_STOPPED_SOURCE = auto()
     """Its volumes may have commits that this cluster lacks."""
+    AWAIT_SIBLING = auto()
+    """Another standby of the same source writes, or may be about to."""
     REFUSE_OTHER_DATA = auto()
     REFUSE_TO_DISCARD = auto()
     """The source may have commits of its own."""
@@ -347,9 +354,21 @@ def _without_answer(own: Own, record: Record, source: Source, now: int) -> Decis
         return Decision(Action.AWAIT_ANSWER, record)
     if isinstance(source, Stopped) and not own.stops_early and (source.end is None or own.received < source.end):
         return Decision(Action.AWAIT_STOPPED_SOURCE, record)
-    if source.may_archive or not (_is_confirmed(own.consent, record) or now - record.silent_since >= SILENCE):
+    if competitor(own) is not None:
+        return Decision(Action.AWAIT_SIBLING, record)
+    # A start waits for the recorded silence, so a stopped source cannot return unnoticed.
+    is_recorded = own.record is not None and own.record.silent_since is not None
+    is_gone = _is_confirmed(own.consent, record) or (isinstance(source, Stopped) and source.is_held and is_recorded)
+    if source.may_archive or not (is_gone or now - record.silent_since >= SILENCE):
         return Decision(Action.AWAIT_SILENCE, record)
     return Decision(Action.PROMOTE, forced_promotion(own, source, now)._replace(end=record.end))
+
+
+def competitor(own: Own) -> Follower | None:
+    """Return the sibling that would be a second writer if this cluster were promoted in the place of their source."""
+    promoted = (one for one in own.siblings if not one.is_standby and one.record.replaces and not one.is_reviewed)
+    asking = (one for one in own.siblings if one.is_standby and one.has_members)
+    return next(promoted, None) or next((one for one in asking if one.wants_writes or _may_be_promoted(one)), None)
 
 
 def _promoted(own: Own, record: Record, source: Source, end: End) -> Record:

@@ -50,7 +50,7 @@ def plan_hibernation_mark(cluster: Cluster, replicas: int) -> Iterator[PatchObje
             # Member 0 comes last, because its mark overrules the others, and makes the next pass continue.
             for ordinal in sorted(volumes.marks, reverse=True):
                 yield from _write(volumes, ordinal, None, "the cluster has a leader", REMOVE)
-    elif statefulset is not None and statefulset.spec.replicas > 0 and replicas == 0:
+    elif statefulset is not None and statefulset.spec.replicas == 1 and replicas == 0:
         if not _has_own_data(observed):
             yield from _write(volumes, 0, None, "the data of member 0 was replaced", REMOVE)
             return

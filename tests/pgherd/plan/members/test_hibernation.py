@@ -8,7 +8,8 @@ import msgspec
 import pytest
 
 from pgherd.plan.steps import Apply
-from tests.pgherd.plan.claims import claim
+from pgjobs.keys import STARTING
+from tests.pgherd.plan.claims import bound_claim, claim
 from tests.pgherd.plan.life import Life
 from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, REPLICA, SYNC, One, lines, plan
 
@@ -38,12 +39,30 @@ def test_members_are_removed_from_the_top_after_member_0_leads() -> None:
 
 
 def test_hibernation_waits_until_the_leader_is_known() -> None:
-    assert pods(CRASHING, CRASHING) == [
+    assert pods(REPLICA, CRASHING) == [
         "wait (the leader is not known)",
         "scale from 2 to 1 is held back: Patroni reports no leader. "
         "If that lasts: pgherd wake acid-demo, then pgherd status acid-demo",
     ]
     assert "acid-demo-0: it lags by more than" in pods(REPLICA.but(lag=99999999), LEADER)[-1]
+
+
+def test_members_without_any_server_stop_together_and_start_together() -> None:
+    """Member 0 gets no mark of its own, and a start with one member would lose the rows that only member 1 has."""
+    claims = [bound_claim(0), bound_claim(1)]
+    marks = [line for line in pods(CRASHING, CRASHING, extra=claims) if line != "0 members"]
+    assert [line.split(" (")[0] for line in marks] == [
+        f"mark the start on PersistentVolumeClaim/pgdata-acid-demo-{ordinal}" for ordinal in (0, 1)
+    ]
+    assert pods(CRASHING, CRASHING, extra=claims)[0] == "0 members"
+    for one in claims:
+        one["metadata"]["annotations"] = {STARTING: "true"}
+    made = plan([], spec={"numberOfInstances": 1}, was={"numberOfInstances": 0}, extra=claims)
+    assert [step.manifest["spec"]["replicas"] for step in made.steps if _is_statefulset(step)] == [2]
+
+
+def _is_statefulset(step: object) -> bool:
+    return isinstance(step, Apply) and step.manifest["kind"] == "StatefulSet"
 
 
 def test_a_hibernation_that_waits_for_member_0_names_the_cure() -> None:

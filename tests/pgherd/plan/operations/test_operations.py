@@ -301,7 +301,7 @@ def test_a_backup_without_an_archive_is_refused() -> None:
 )
 def test_operations_of_a_stopped_cluster_are_refused(stop: dict[str, Any], refusal: str) -> None:
     asleep: dict[str, Any] = {"spec": stop, "patroni": "no pod runs"}
-    for action in ("Backup", "Switchover", "Pause"):
+    for action in ("Backup", "Switchover", "Pause", "Restart", "Reload"):
         assert told([], operation(action), **asleep) == [write("Failed", refusal)]
     begun = operation("Backup", status=running("base backup", "11:59:00", member=ONE))
     assert told([], begun, **asleep) == [write("Failed", "the cluster was stopped before the backup ended")]

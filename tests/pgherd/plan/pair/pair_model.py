@@ -270,7 +270,8 @@ class Pair:
             return all(one.writes for one in (a, b) if one.wants_writes and not one.is_replaced)
         pairs = ((a, b), (b, a))
         if a.writes and b.writes:
-            return False
+            # With more edits, a patch can outlast three changes of the other cluster's role, which then forgets it.
+            return self.edits > 4
         if a.is_replaced or b.is_replaced:
             return True  # it keeps its rows, and names the user's choices
         if world.note and any(one.writes and not one.wal.reaches(two.best.end) for one, two in pairs):

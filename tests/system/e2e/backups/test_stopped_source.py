@@ -9,7 +9,7 @@ import pytest
 
 from pgjobs.keys import RECOVERY_REVIEWED, SOURCE_HIBERNATED_AT, SOURCE_IS_GONE
 from pgjobs.values import format_lsn
-from tests.support.platform.clusters import Cluster, Writer
+from tests.support.platform.clusters import SYNCHRONOUS, Cluster, Writer
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.servers.etcd_server import Etcd, etcd_server
 from tests.system.e2e.commands import command, done, pgherd
@@ -355,3 +355,48 @@ def test_a_source_starts_beside_its_promoted_standby_only_as_a_fork(machine: Pla
 
     source.wait_settled(members=1)
     assert not source.ask("SELECT pg_is_in_recovery()")
+
+
+def test_only_one_of_two_standbys_replaces_their_source(machine: Platform) -> None:
+    source, first = source_and_standby(machine, "acid-twice", members=1)
+    second = Cluster(machine.api, "acid-twice-c").create(numberOfInstances=1, standby={"standby_host": source.name})
+    second.wait_settled(members=1)
+    end = hibernate(machine, source)
+    eventually(lambda: has_reached(first, end) and has_reached(second, end), "both standbys have every commit")
+    first.change(standby=None)
+    eventually(lambda: first.ask("SELECT NOT pg_is_in_recovery()"), "the first is promoted")
+
+    refused = pgherd(machine, "promote", second.name, "--yes")
+    assert refused.returncode == 1
+    assert f"{first.name} was promoted in the place of {source.name}" in " ".join(refused.stderr.split())
+    assert f"set {second.name} standby.standby_host={first.name}" in second.condition("Progressing")["message"]
+    assert second.ask("SELECT pg_is_in_recovery()")
+
+    command(machine, "set", second.name, f"standby.standby_host={first.name}")
+    with eventually(first.connect, "a client gets in") as session:
+        session.execute("CREATE TABLE later ()")
+    eventually(lambda: second.ask("SELECT to_regclass('later') IS NOT NULL"), "the second follows the first")
+
+
+def test_a_cluster_that_cannot_start_stops_and_returns_with_the_rows_of_any_member(machine: Platform) -> None:
+    cluster = Cluster(machine.api, "acid-broken").create(numberOfInstances=2, patroni=SYNCHRONOUS)
+    eventually(cluster.healthy, "the replica is synchronous")
+    command(machine, "switchover", cluster.name, "--to", f"{cluster.name}-1")
+    cluster.wait_settled(members=2)
+    files = [machine.volume(member) / "pgroot/data/postgresql.auto.conf" for member in sorted(cluster.pods())]
+    with machine.staying_dead(f"{cluster.name}-0"):
+        machine.kill_pod(f"{cluster.name}-0")
+        with eventually(cluster.connect, "a client gets in") as session:
+            session.execute("CREATE TABLE only_on_member_1 ()")
+        for file in files:
+            file.write_text("shared_preload_libraries = 'missing'\n")
+        machine.kill_pod(f"{cluster.name}-1")
+
+    cluster.change(numberOfInstances=0)
+    eventually(lambda: not cluster.pods(), "the members stop")
+    for file in files:
+        file.write_text("")
+    cluster.change(numberOfInstances=1)
+
+    cluster.wait_settled(members=1)
+    assert cluster.ask("SELECT to_regclass('only_on_member_1') IS NOT NULL")
