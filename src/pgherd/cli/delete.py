@@ -51,7 +51,7 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
             return
         resource = await find(session, name)
         if options.dry_run:
-            _preview(await _outlook(session, name))
+            await _dry_run(session, name)
             return
         if refusal := refusal_for(resource):
             raise PgherdError(refusal)
@@ -136,7 +136,7 @@ async def _question(session: Session, name: str, options: DeletionOptions) -> st
     members = await read_members(session, name)
     cluster = f"postgresql {session.namespace}/{name} on {session.server}"
     try:
-        data = (await _outlook(session, name)).data if options.destroys_data else ONLY_COPY_STAYS
+        data = (await outlook_of(session, name)).data if options.destroys_data else ONLY_COPY_STAYS
     except PgherdError as error:
         session.unread.add("what the operator keeps", error)
         data = "Its data will be lost, unless the operator keeps volumes."
@@ -144,22 +144,25 @@ async def _question(session: Session, name: str, options: DeletionOptions) -> st
     return f"Delete {cluster} with its {count} member{'' if count == 1 else 's'}? {data}"
 
 
-async def _outlook(session: Session, name: str) -> DeletionPreview:
-    ahead = await preview_cluster(session, name, "")
+async def outlook_of(session: Session, name: str, configuration: str = "") -> DeletionPreview:
+    """Preview a confirmed deletion. ``configuration`` is NAMESPACE/NAME, or empty to detect it."""
+    ahead = await preview_cluster(session, name, configuration)
     for sentence in ahead.unread:
         output.not_seen(sentence)
     return deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
 
 
-def _preview(outlook: DeletionPreview) -> None:
-    """Print the objects that would be deleted or kept."""
-    for name in outlook.goes:
-        output.say(f"delete      {name}")
-    for name, reason in outlook.stays.items():
-        output.say(f"keep        {name}: {reason}")
+async def _dry_run(session: Session, name: str) -> None:
+    """Print the objects that would be deleted or kept. Raises PgherdError if the deletion would be refused."""
+    outlook = await outlook_of(session, name)
+    for child in outlook.goes:
+        output.say(f"delete      {child}")
+    for child, reason in outlook.stays.items():
+        output.say(f"keep        {child}: {reason}")
     output.say(outlook.data)
     if outlook.blocked is not None:
-        output.say(f"held back   {outlook.blocked.what}: {outlook.blocked.because}", style="yellow")
+        raise PgherdError(f"the deletion would be held back: {outlook.blocked.because}")
+    await _require_no_transfer(session, name)
 
 
 async def await_end(session: Session, cluster: Object, labels: Mapping[str, str]) -> None:

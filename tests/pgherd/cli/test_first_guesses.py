@@ -11,7 +11,7 @@ from typer.testing import CliRunner
 
 from pgherd import __version__
 from pgherd.cli.application import app, without_synonyms
-from pgherd.cli.changes.plan import _manifests
+from pgherd.cli.changes.plan_files import _manifests
 from pgherd.cli.extras import install_command
 from pgherd.cli.inspection.status import is_at_rest, shortened
 from pgherd.cli.invocation import way_to_a_cluster

@@ -13,6 +13,7 @@ import re
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
+from itertools import chain
 from typing import Any
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
@@ -28,7 +29,7 @@ from pgherd.client.session import Session
 from pgherd.client.settings import readable
 from pgherd.errors import Fault, PgherdError
 from pgherd.facts.objects.differences import differences
-from pgherd.kube.resources import POSTGRESQLS, resource_of
+from pgherd.kube.resources import NAMESPACES, POSTGRESQLS, resource_of
 
 REQUIRED = ("", "apiVersion", "kind", "metadata.name")
 """Fields without which no request can be built."""
@@ -46,14 +47,39 @@ class ApplyOptions:
 
 
 async def apply(invocation: Invocation, files: list[str], options: ApplyOptions) -> None:
-    """Validate and apply the files in order. A directory stands for all manifests in it."""
+    """Validate and apply the files in order, but Namespaces first. A directory stands for all manifests in it."""
     async with invocation.session() as session:
-        for file in files_of(files):
-            await apply_file(session, file, options, invocation)
+        await _apply_files(session, files_of(files), options, invocation)
 
 
 async def apply_file(session: Session, file: str, options: ApplyOptions, invocation: Invocation = Invocation()) -> None:
     """Apply one file. If any object in it has an error, nothing is sent."""
+    await _apply_files(session, [file], options, invocation)
+
+
+async def _apply_files(session: Session, files: list[str], options: ApplyOptions, invocation: Invocation) -> None:
+    """Validate each file as late as possible, because an earlier one can change the operator's configuration."""
+    with_namespaces = [file for file in files if any(one.kind == NAMESPACES.kind for one in objects(file))]
+    validated = {file: await _validated(session, file, options, invocation) for file in with_namespaces}
+    absent = set()
+    for manifest in chain.from_iterable(validated.values()):
+        if manifest["kind"] == NAMESPACES.kind:
+            if options.dry_run and await session.kube.find(NAMESPACES.of(manifest)) is None:
+                absent.add(manifest["metadata"]["name"])
+            await _send(session, manifest, options)
+    for file in files:
+        for manifest in validated.get(file) or await _validated(session, file, options, invocation):
+            if manifest["metadata"].get("namespace") in absent:
+                ref = resource_of(str(manifest["kind"])).of(manifest)
+                say(f"{ref.resource}/{ref.name} created (dry run; unchecked, because its namespace is new)")
+            elif manifest["kind"] != NAMESPACES.kind:
+                await _apply_object(session, manifest, options)
+
+
+async def _validated(
+    session: Session, file: str, options: ApplyOptions, invocation: Invocation
+) -> list[dict[str, Any]]:
+    """Return the objects of a file as they are sent. Prints its errors, and raises PgherdError if they stop it."""
     contents = objects(file)
     source = "standard input" if file == "-" else file
     if not contents:
@@ -75,15 +101,19 @@ async def apply_file(session: Session, file: str, options: ApplyOptions, invocat
         raise PgherdError(
             f"{source}: nothing was sent. Fix the errors above{'' if nameless else ', or send it with --anyway'}"
         )
-    for manifest in [_complete(session, one.content, invocation) for one in contents]:
-        if options.now and manifest["kind"] == POSTGRESQLS.kind:
-            manifest["metadata"]["annotations"] = {
-                **(manifest["metadata"].get("annotations") or {}),
-                **open_window_annotation(),
-            }
-        if manifest["kind"] == POSTGRESQLS.kind and sys.stdin.isatty() and not options.dry_run and not options.yes:
-            manifest = await _shown(session, manifest)
-        await _send(session, manifest, options)
+    return [_complete(session, one.content, invocation) for one in contents]
+
+
+async def _apply_object(session: Session, manifest: dict[str, Any], options: ApplyOptions) -> None:
+    """Send one object. On a terminal, a cluster's forecast comes first."""
+    if options.now and manifest["kind"] == POSTGRESQLS.kind:
+        manifest["metadata"]["annotations"] = {
+            **(manifest["metadata"].get("annotations") or {}),
+            **open_window_annotation(),
+        }
+    if manifest["kind"] == POSTGRESQLS.kind and sys.stdin.isatty() and not options.dry_run and not options.yes:
+        manifest = await _shown(session, manifest)
+    await _send(session, manifest, options)
 
 
 def check(document: Document, config: OperatorConfiguration | None = None) -> Validation:

@@ -11,12 +11,9 @@ from typing import Any
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
-from pgherd.client.manifests.apply import as_written
-from pgherd.client.manifests.files import postgresqls
-from pgherd.client.manifests.validation import validate_object
 from pgherd.client.session import Session
 from pgherd.client.views.preview import ClusterPreview, Scenario, preview_cluster
-from pgherd.errors import Invalid, KubernetesError, ManifestError, PgherdError
+from pgherd.errors import Invalid, KubernetesError, ManifestError
 from pgherd.facts.objects.differences import differences
 from pgherd.forecast.durations import in_words, roughly
 from pgherd.forecast.forecast import Forecast, ForecastStep
@@ -59,28 +56,8 @@ async def show_scenario(session: Session, name: str, options: PlanOptions, scena
     """Print what the operator would do after the action that is ``scenario``, and return it as plain data."""
     result = await preview_cluster(session, name, options.configuration, scenario)
     facts = await facts_of(session, result, options)
-    _show(session, facts, options)
+    show_facts(session, facts, options)
     return facts
-
-
-async def preview(invocation: Invocation, name: str, files: Sequence[str], options: PlanOptions) -> bool:
-    """Print the steps that applying these files would cause. Returns True if there are any.
-
-    A ``name`` selects one cluster. If the operator would reject a manifest, raises PgherdError after printing, so that
-    scripts can tell a rejection from "nothing to do".
-    """
-    would_act, refused = False, []
-    async with invocation.session() as session:
-        for manifest in _manifests(files, name):
-            namespace = invocation.namespace_of(manifest, session.namespace)
-            edited = as_written(manifest)
-            edited["metadata"]["namespace"] = namespace
-            facts = await preview_one(session.in_namespace(namespace), edited, options)
-            would_act = would_act or bool(facts["steps"])
-            refused += [facts["cluster"]] if facts["refused"] else []
-    if refused:
-        raise PgherdError(f"the operator would refuse {', '.join(refused)} and change nothing")
-    return would_act
 
 
 async def preview_one(session: Session, manifest: Mapping[str, Any], options: PlanOptions) -> dict[str, Any]:
@@ -89,29 +66,12 @@ async def preview_one(session: Session, manifest: Mapping[str, Any], options: Pl
         session, manifest["metadata"]["name"], options.configuration, Scenario(manifest=manifest, now=options.now)
     )
     facts = await facts_of(session, result, options)
-    _show(session, facts, options)
+    show_facts(session, facts, options)
     return facts
 
 
-def _manifests(files: Sequence[str], name: str) -> list[dict[str, Any]]:
-    """Load the manifests. Raises PgherdError with the line and fix of each error that would stop an apply."""
-    manifests = postgresqls(files)
-    chosen = [one for one in manifests if name in ("", (one.content.get("metadata") or {}).get("name"))]
-    if not chosen:
-        raise PgherdError(f"{', '.join(files)}: contains no postgresql {name}. Check the name and the file")
-    faults = []
-    for one in chosen:
-        found = validate_object(one.document, created=True)
-        if found.faults:
-            faults += [f"\n  {one.place(fault)}: {fault}" for fault in found.faults]
-            # A misspelt field is only a warning, but it explains why another one is missing.
-            faults += [f"\n  {one.place(fault)}: warning: {fault}" for fault in found.warnings]
-    if faults:
-        raise PgherdError(f"cannot preview an invalid manifest:{''.join(faults)}")
-    return [one.content for one in chosen]
-
-
-def _show(session: Session, facts: dict[str, Any], options: PlanOptions) -> None:
+def show_facts(session: Session, facts: dict[str, Any], options: PlanOptions) -> None:
+    """Print a forecast. Sentences that the session has already printed are left out of the table."""
     if options.form.for_programs:
         output.data(facts, options.form)
     else:
@@ -264,16 +224,28 @@ def _print_table(steps: Sequence[Mapping[str, Any]], *, everything: bool) -> Non
         output.say(f"a plan with -o wide lists all {len(steps)} steps", style="dim")
 
 
+def is_held_back(facts: Mapping[str, Any]) -> bool:
+    """True if the cluster needs a change, but the operator can take no step."""
+    return bool(facts["heldBack"]) and not facts["steps"]
+
+
+def _print_without_steps(facts: Mapping[str, Any]) -> None:
+    if is_held_back(facts) or facts["refused"]:
+        output.say(f"{facts['cluster']}: no step is possible")
+    elif facts["hasTenants"]:
+        output.say(f"{facts['cluster']}: no steps, except any for its tenants")
+    elif not facts["endsDeletionProtection"]:
+        output.say(f"{facts['cluster']}: nothing to do")
+
+
 def print_plan(facts: dict[str, Any], options: PlanOptions) -> None:
     steps = facts["steps"]
     if facts["endsDeletionProtection"]:
         output.verbatim(f"{facts['cluster']}: this edit ends the deletion protection", style="yellow")
     if steps and facts["intent"]:
         output.verbatim(f"{facts['cluster']}: {'; '.join(facts['intent'])}", style="bold")
-    if not steps and facts["hasTenants"]:
-        output.say(f"{facts['cluster']}: no steps, except any for its tenants")
-    elif not steps:
-        output.say(f"{facts['cluster']}: nothing to do")
+    if not steps:
+        _print_without_steps(facts)
     elif options.reasons:
         for step in steps:
             impact = "" if step["impact"] == Impact.NONE else f"   [{step['impact']}]"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from pgherd.cli import output
-from pgherd.cli.changes.plan import PlanOptions, facts_of, print_plan
+from pgherd.cli.changes.plan import PlanOptions, facts_of, is_held_back, print_plan
 from pgherd.cli.invocation import Invocation
 from pgherd.client.session import Session
 from pgherd.client.views.image_change import image_change
@@ -15,7 +15,7 @@ from pgherd.kube.resources import POSTGRESQLS
 
 
 async def show(invocation: Invocation, name: str, options: PlanOptions) -> None:
-    """Print each cluster, or those with this name. Raises PgherdError at the end if one could not be read."""
+    """Print each cluster, or those with this name. Raises PgherdError at the end if one is unreadable or held back."""
     previews = []
     async with invocation.session() as session:
         for cluster in await session.kube.list(POSTGRESQLS):
@@ -30,6 +30,8 @@ async def show(invocation: Invocation, name: str, options: PlanOptions) -> None:
         output.say("no clusters")
     if unread := [preview["cluster"] for preview in previews if preview["error"]]:
         raise PgherdError(f"the preview is incomplete for {', '.join(unread)}")
+    if held := [preview["cluster"] for preview in previews if is_held_back(preview["plan"])]:
+        raise PgherdError(f"changes are held back for {', '.join(held)}")
 
 
 async def _preview(session: Session, name: str, options: PlanOptions) -> dict[str, Any]:

@@ -246,11 +246,16 @@ def plan(  # noqa: PLR0913 - the parameters of a command are its options
     everywhere: Annotated[
         bool, typer.Option("--all-namespaces", "-A", help="Preview all clusters, and what each needs of a new image.")
     ] = False,
+    prune: Annotated[
+        bool, typer.Option("--prune", help="With -f: also preview the deletion of clusters that are in no file.")
+    ] = False,
 ) -> None:
     """Preview the operator's steps for a cluster, a manifest or a new configuration.
 
-    Nothing is changed. With -f, the exit code is 2 if there are steps and 1 if the manifest would be rejected.
+    Nothing is changed. With -f, the exit code is 2 if there are steps and 1 if a manifest is rejected or held back.
     """
+    if prune and (name or config or not files):
+        raise typer.BadParameter("--prune needs -f, without a name and without --config")
     if config:
         from pgherd.cli.changes import plan_config
 
@@ -268,7 +273,10 @@ def plan(  # noqa: PLR0913 - the parameters of a command are its options
         run(plan_fleet.show(invocation_of(context), name, options))
         return
     if files:
-        raise typer.Exit(WOULD_ACT if run(plan_.preview(invocation_of(context), name, files, options)) else 0)
+        from pgherd.cli.changes import plan_files
+
+        would_act = run(plan_files.preview(invocation_of(context), name, files, options, prune=prune))
+        raise typer.Exit(WOULD_ACT if would_act else 0)
     run(plan_.show(invocation_of(context), name or only_cluster(context), options))
 
 

@@ -89,6 +89,12 @@ class Owners:
         )
         return lost | {path for path in removed if self.is_synchronized(path)}
 
+    def single_edits(self) -> frozenset[Path]:
+        """Fields that were set outside any manifest, without the sections that contain them."""
+        edits = (entry for entry in self.entries if not self._is_previous(entry) and not self._is_ours(entry))
+        owned = _all_paths(edits)
+        return owned - {path[:length] for path in owned for length in range(len(path))}
+
     def is_synchronized(self, path: Path) -> bool:
         """True if a synchronizing tool owns this field or one below it."""
         return bool(self.synchronizers(frozenset({path})))

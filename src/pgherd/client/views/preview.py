@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
 from typing import Any
+from uuid import uuid4
 
 import msgspec
 
@@ -18,6 +19,7 @@ from pgherd.api.conditions import Reason
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.client.manifests.apply import send
+from pgherd.client.manifests.nulls import without_nulls
 from pgherd.client.refusals import explained
 from pgherd.client.session import Session
 from pgherd.client.settings import ASSUMED, UnknownSettings, defaults, of_cluster
@@ -66,6 +68,7 @@ from pgherd.observe.trials import Trials
 from pgherd.plan.windows import OPEN_FOR, with_open_window
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
 from pgherd.planning.passes import session as http_session
+from pgjobs.values import format_time
 
 
 @dataclass(frozen=True)
@@ -84,6 +87,8 @@ class Scenario:
     now: bool = False
     exact: bool = False
     """Raise UnknownSettings instead of assuming a setting, because the caller runs a pod with the result."""
+    new_namespace: bool = False
+    """The namespace of ``manifest`` does not exist yet, so the API server would refuse a dry run."""
 
 
 NOTHING_CHANGED = Scenario()
@@ -188,6 +193,10 @@ async def _edits(session: Session, edited: PostgresqlResource, scenario: Scenari
 
 async def _resource(session: Session, name: str, scenario: Scenario) -> PostgresqlResource:
     """The resource as the API server would store it."""
+    if scenario.manifest is not None and scenario.new_namespace:
+        created = {"uid": str(uuid4()), "generation": 1, "creationTimestamp": format_time(datetime.now(UTC))}
+        stored = without_nulls({**scenario.manifest, "metadata": {**scenario.manifest["metadata"], **created}})
+        return decoding.decode(POSTGRESQLS.view, msgspec.json.encode(stored))
     if scenario.manifest is not None:
         answer = await send(session.kube, scenario.manifest, force_conflicts=True, dry_run=True)
         return decoding.decode(POSTGRESQLS.view, msgspec.json.encode(answer))

@@ -12,7 +12,8 @@ import pytest
 import yaml
 
 from pgherd.cli.changes.apply import ApplyOptions, apply, check
-from pgherd.cli.changes.plan import PlanOptions, preview
+from pgherd.cli.changes.plan import PlanOptions
+from pgherd.cli.changes.plan_files import preview
 from pgherd.client.manifests.apply import without_emptied
 from pgherd.client.manifests.line_numbers import documents
 from pgherd.errors import Fault, ManifestError, PgherdError

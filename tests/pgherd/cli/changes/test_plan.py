@@ -13,7 +13,8 @@ import yaml
 from pgherd.cli.actions.operations import OperationRequest, ask
 from pgherd.cli.changes.apply import ApplyOptions, apply
 from pgherd.cli.changes.now import run_pending
-from pgherd.cli.changes.plan import PlanOptions, preview, show
+from pgherd.cli.changes.plan import PlanOptions, show
+from pgherd.cli.changes.plan_files import preview
 from pgherd.cli.output import Format
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
