@@ -197,6 +197,11 @@ def shown(message: str) -> str:
     return harmless(_commands.complete(message))
 
 
+def with_complete_fixes(value: Any) -> Any:
+    """Add the global options to the commands of the fixes in plain data, as :func:`shown` does for a message."""
+    return _commands.complete_fixes(value)
+
+
 def called_with(commands: PrintedCommands) -> None:
     """Set how commands in messages are completed, for all that this program prints."""
     global _commands

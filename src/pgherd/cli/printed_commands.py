@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Mapping, Sequence
+from typing import Any
 
 COMMAND = re.compile(r"\bpgherd [a-z-]+ (?P<name>[a-z0-9][a-z0-9.-]*[a-z0-9])(?![\w/])(?P<rest>[^\n;]*)")
 NAMED = re.compile(r"(^|\s)(-n|--namespace)\b")
@@ -28,6 +29,16 @@ class PrintedCommands:
     def complete(self, text: str) -> str:
         """The text with the options in each command that names a cluster."""
         return COMMAND.sub(self._completed, text) if self._options and self._names else text
+
+    def complete_fixes(self, data: Any) -> Any:
+        """Plain data with the options in the ``code`` of each fix. SQL and text from a database stay as they are."""
+        if isinstance(data, list | tuple):
+            return [self.complete_fixes(item) for item in data]
+        if not isinstance(data, Mapping):
+            return data
+        if isinstance(data.get("code"), str) and not data.get("database"):
+            return {**data, "code": self.complete(data["code"])}
+        return {key: self.complete_fixes(value) for key, value in data.items()}
 
     def _completed(self, hit: re.Match[str]) -> str:
         if not hit["name"].startswith(self._names) or NAMED.search(hit["rest"].partition(" pgherd ")[0]):

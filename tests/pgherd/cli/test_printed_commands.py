@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import msgspec
 import pytest
 
+from pgdiagnosis.causes import Fix
 from pgherd.cli.printed_commands import PrintedCommands
 
 CALL = PrintedCommands({"-n": "prod", "--context": None}, ["restore", "acid-shop", "--at", "13:57"])
@@ -32,3 +34,12 @@ def test_a_command_about_the_cluster_gets_the_options_of_the_call(message: str, 
 def test_all_options_are_quoted_for_the_shell() -> None:
     call = PrintedCommands({"-n": "prod", "--kubeconfig": "/my files/a"}, ["status", "acid-shop"])
     assert call.complete("pgherd wake acid-shop") == "pgherd wake acid-shop -n prod --kubeconfig '/my files/a'"
+
+
+def test_a_fix_for_programs_gets_the_options_but_sql_does_not() -> None:
+    command, sql = "pgherd set acid-shop a=b", 'DROP INDEX "pgherd set acid-shop a=b"'
+    report = msgspec.to_builtins({"statement": command, "fixes": (Fix(command, "why"), Fix(sql, database="shop"))})
+    assert CALL.complete_fixes(report) == {
+        "statement": command,
+        "fixes": [{"code": "pgherd set acid-shop -n prod a=b", "note": "why"}, {"code": sql, "database": "shop"}],
+    }

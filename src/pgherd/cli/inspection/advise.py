@@ -18,7 +18,7 @@ async def show(invocation: Invocation, name: str, form: Format) -> None:
     async with invocation.session() as session:
         care = await read_care(session, name)
     if form.for_programs:
-        output.data(msgspec.to_builtins(care), form)
+        output.data(output.with_complete_fixes(msgspec.to_builtins(care)), form)
         return
     if not care.advice:
         scope = "what could be read" if care.unseen else "slots, sequences, vacuum, transaction IDs, indexes or memory"

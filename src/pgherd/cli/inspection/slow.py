@@ -42,7 +42,9 @@ async def show(invocation: Invocation, name: str, options: SlowOptions) -> None:
         fix = f"choose a time in the last 30 days at which a member ran; pgherd why {name} lists incidents"
         raise PgherdError(f"{name} has no samples of {options.at}. To fix: {fix}")
     if options.form.for_programs:
-        output.data({"member": seen.member, "note": seen.note, **_plain(report)}, options.form)
+        output.data(
+            {"member": seen.member, "note": seen.note, **output.with_complete_fixes(_plain(report))}, options.form
+        )
         return
     output.verbatim(headline(seen), "bold" if report.causes else "green")
     if seen.note:
