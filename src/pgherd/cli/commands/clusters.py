@@ -157,10 +157,10 @@ def connect(  # noqa: PLR0913 - the parameters of a command are its options
         int, typer.Option(help="Open a tunnel on this port of 127.0.0.1. With 0, only if needed.", min=0, max=65535)
     ] = 0,
     user: Annotated[
-        str, typer.Option("--username", "-U", help="Role. Default: the database's owner; in a pipe, the superuser.")
+        str, typer.Option("--username", "-U", help="Role. Default: the database's owner, or else the superuser.")
     ] = "",
     database: Annotated[
-        str, typer.Option("--dbname", "-d", help="Database. Default: the application's; in a pipe, postgres.")
+        str, typer.Option("--dbname", "-d", help="Database. Default: the application's, or else postgres.")
     ] = "",
     replica: Annotated[bool, typer.Option("--replica", help="Connect to a replica.")] = False,
     pooler: Annotated[bool, typer.Option("--pooler", help="Connect through the pooler.")] = False,
@@ -187,7 +187,7 @@ def connect(  # noqa: PLR0913 - the parameters of a command are its options
         choice = connect_.Choice(driver or "libpq", value or "", pooler, with_password)
         run(connect_.show_one(invocation_of(context), name, options, choice))
     else:
-        run(connect_.show_all(invocation_of(context), name, options, for_application=everything))
+        run(connect_.show_all(invocation_of(context), name, options))
 
 
 def report(

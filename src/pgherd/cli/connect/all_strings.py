@@ -1,4 +1,4 @@
-"""The list of all connection strings. Scripts read it, so its labels, order and defaults must not change."""
+"""The list of all connection strings. Scripts read it, so its labels and order must not change."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from dataclasses import replace
 from functools import partial
 
 from pgherd.cli import output
+from pgherd.cli.connect.one_string import choose_login
 from pgherd.cli.connect.route import ConnectOptions, direct_address, service_address, target_pod, tunnel
 from pgherd.cli.invocation import Invocation
-from pgherd.client.credentials import connection_strings, credentials, pooler_strings, recommended_strings
+from pgherd.client.credentials import connection_strings, pooler_strings, recommended_strings
 from pgherd.client.failover_strings import PORT, Server, failover_strings
-from pgherd.client.first_connection import owner_of
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
@@ -21,17 +21,17 @@ from pgherd.errors import Forbidden
 from pgherd.kube.resources import PODS
 
 
-async def show_all(invocation: Invocation, name: str, options: ConnectOptions, *, for_application: bool) -> None:
-    """Print the settings. The default login is the superuser, or with ``for_application`` a database's owner."""
+async def show_all(invocation: Invocation, name: str, options: ConnectOptions) -> None:
+    """Print the settings. The login is the same as in the short answer."""
     async with invocation.session() as session:
         members = await read_members(session, name)
         pod = await target_pod(session, name, members, options.replica)
-        if for_application:
-            owner = owner_of((await find(session, name))["spec"], options.user, options.database)
-            options = replace(options, user=owner.user, database=owner.database)
-        options = replace(options, user=options.user or members.superuser, database=options.database or "postgres")
+        login, secret = await choose_login(session, (await find(session, name))["spec"], members, options)
+        options = replace(options, user=login.user, database=login.database)
         address = await direct_address(session, f"{name}-repl" if options.replica else name, options)
         for_applications = await _for_applications(session, name, options, members, is_direct=bool(address))
+        if secret:
+            for_applications |= {"Secret": secret.metadata.name, "keys of the Secret": ", ".join(sorted(secret.data))}
         recommended = await _recommended(session, name, options, pod)
         if recommended and sys.stdout.isatty():
             output.note("The recommended- strings for JDBC, node-pg and asyncpg fail each statement over 10 s.")
@@ -77,11 +77,6 @@ async def _for_applications(
         settings |= pooler_strings(pooler, options.database, options.user)
         settings["pooler failover URI"] = f"{settings['pooler URI']}&{client_timeouts.LIBPQ}"
         settings["pooler failover JDBC"] = f"{settings['pooler JDBC']}&{client_timeouts.JDBC}"
-    try:
-        if secret := (await credentials(session, members)).get(options.user):
-            settings |= {"Secret": secret.metadata.name, "keys of the Secret": ", ".join(sorted(secret.data))}
-    except Forbidden as refusal:
-        session.unread.add("the role's Secret", refusal)
     return settings
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
+from typing import Any
 
 from pgherd.api.conditions import ClusterStatus
 from pgherd.cli import output
@@ -131,24 +132,32 @@ async def _answer(session: Session, name: str, options: ConnectOptions, choice: 
     await _await_creation(session, name)
     members = await read_members(session, name)
     await target_pod(session, name, members, options.replica)  # raises if no member would answer
-    secrets = await _secrets(session, members)
-    owner = owner_of(spec, options.user, options.database)
-    user = current_name(owner.user or members.superuser, secrets)
-    secret = secrets.get(user)
+    login, secret = await choose_login(session, spec, members, options)
     if secret is None and (choice.with_password or choice.value == "secret"):
-        raise PgherdError(f"role {user} has no Secret that you can read in {session.namespace}. To fix: choose with -U")
-    database = owner.database or _database_in(secret) or "postgres"
+        fix = "choose with -U"
+        raise PgherdError(f"role {login.user} has no Secret that you can read in {session.namespace}. To fix: {fix}")
     password = secret.data["password"] if secret and choice.with_password else None
     return Answer(
         namespace=session.namespace,
         cluster=name,
-        login=Login(user, database, password),
+        login=Login(login.user, login.database, password),
         choice=choice,
         replica=options.replica,
         secret=secret,
         tls=spec.get("tls") or {},
-        is_fallback=not owner.user,
+        is_fallback=not owner_of(spec, options.user, options.database).user,
     )
+
+
+async def choose_login(
+    session: Session, spec: Mapping[str, Any], members: Members, options: ConnectOptions
+) -> tuple[Login, SecretObject | None]:
+    """Return the login for each form of output, and its Secret. The default is an owner, or else the superuser."""
+    secrets = await _secrets(session, members)
+    owner = owner_of(spec, options.user, options.database)
+    user = current_name(owner.user or members.superuser, secrets)
+    secret = secrets.get(user)
+    return Login(user, owner.database or _database_in(secret) or "postgres"), secret
 
 
 async def _await_creation(session: Session, name: str) -> None:

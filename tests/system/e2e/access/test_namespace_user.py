@@ -122,7 +122,7 @@ def test_sessions_and_logs(team: Team) -> None:
         assert following.stdout.readline()
     assert "42" in user.spawn("psql", NAME, "-c", "SELECT 6 * 7").out
     user.spawn("pg", "connect", "-c", NAME, "--master", "--psql", "--user", "postgres")
-    with user.running("connect", NAME, "-o", "json") as connecting:
+    with user.running("connect", NAME, "-U", "postgres", "-o", "json") as connecting:
         assert connecting.stdout is not None
         settings = json.loads("".join(takewhile(lambda line: line != "}\n", connecting.stdout)) + "}")
     assert f"{NAME}-postgres-login" in json.dumps(settings)

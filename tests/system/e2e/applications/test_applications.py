@@ -72,7 +72,7 @@ def test_gitea_starts_with_its_own_password(shared, new_cluster, stack, tmp_path
     answer = on_a_terminal(shared, "connect", cluster.name)
     assert len(answer.splitlines()) == 10
     assert f"my-forge_owner_user@{cluster.service_address()}" in answer
-    assert "user: postgres" in " ".join(done(shared, "connect", cluster.name).split()), "scripts get the superuser"
+    assert "user: my-forge_owner_user" in " ".join(done(shared, "connect", cluster.name).split()), "also in a pipe"
 
 
 @pytest.mark.long

@@ -26,6 +26,7 @@ from tests.support.platform.platforms import Platform, eventually
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-direct-clients")]
 
 WRITE_4_MB = "SELECT pg_logical_emit_message(true, 'test', repeat('x', 4000000))"
+SUPERUSER = ("-U", "postgres", "-d", "postgres")
 SERVER = "SELECT host(inet_server_addr())"
 
 
@@ -77,14 +78,14 @@ def address(cluster: Cluster, pod: str) -> str:
 @pytest.mark.needs("processes")
 @pytest.mark.disruptive
 def test_clients_follow_the_primary_and_never_reach_a_replica(shared: Platform, two: Cluster) -> None:
-    settings, password = connect_settings(shared, two), two.password("postgres")
+    settings, password = connect_settings(shared, two, *SUPERUSER), two.password("postgres")
     assert settings["URI"] == f"postgresql://postgres@{two.service_address()}:5432/postgres?sslmode=require"
     dead, (heir,) = two.primary(), two.replicas()
     before, after = address(two, dead), address(two, heir)
     with (
         reconnecting(settings["failover URI"], password) as first,
         reconnecting(settings["failover keywords"], password) as second,
-        reconnecting(connect_settings(shared, two, "--replica")["failover URI"], password) as reader,
+        reconnecting(connect_settings(shared, two, "--replica", *SUPERUSER)["failover URI"], password) as reader,
     ):
         eventually(lambda: (before, False) in first and (before, False) in second, "the writers are on the primary")
         eventually(lambda: (after, True) in reader, "the reader is on the replica")
@@ -98,7 +99,7 @@ def test_clients_follow_the_primary_and_never_reach_a_replica(shared: Platform, 
 
 @pytest.mark.timeout(300)
 def test_with_a_tunnel_the_failover_strings_name_the_services(shared: Platform, two: Cluster) -> None:
-    with pgherd_connect(shared, two, "--port", str(free_port("127.0.0.1"))) as settings:
+    with pgherd_connect(shared, two, *SUPERUSER, "--port", str(free_port("127.0.0.1"))) as settings:
         domain = f"{shared.api.namespace}.svc:5432"
         assert f"@{two.name}.{domain},{two.name}-repl.{domain}/postgres?" in settings["failover URI"]
         with psycopg.connect(settings["URI"], password=two.password("postgres")) as session:
@@ -109,7 +110,8 @@ def test_with_a_tunnel_the_failover_strings_name_the_services(shared: Platform, 
 def test_other_drivers_skip_a_replica(shared: Platform, two: Cluster, tmp_path: Path, language: str, form: str) -> None:
     """The hosts are swapped, as they seem to be while the labels have not followed a failover."""
     command, primary, replicas = build(language, tmp_path), two.service_address(), two.service_address("-repl")
-    text = connect_settings(shared, two)[form].replace(f"{primary}:5432,{replicas}:", f"{replicas}:5432,{primary}:")
+    text = connect_settings(shared, two, *SUPERUSER)[form]
+    text = text.replace(f"{primary}:5432,{replicas}:", f"{replicas}:5432,{primary}:")
     assert f"{replicas}:5432,{primary}:5432/" in text
     passwords = tmp_path / "pgpass"
     passwords.touch(0o600)
