@@ -3,15 +3,40 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, NotRequired, TypedDict
+from typing import Annotated, Any, NotRequired, TypedDict
 
-from msgspec import Struct
+from msgspec import Meta, Struct
 
 
-class LogArguments(Struct, frozen=True, kw_only=True):
-    """The arguments of ``read-log``. Its result is a list with the lines of the last ``lines`` entries."""
+class LogArguments(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The arguments of ``search-log``. Its result is a :class:`LogExcerpt` with the last ``lines`` matching records."""
 
-    lines: int = 200
+    lines: Annotated[int, Meta(ge=0)]
+    since: float | None = None
+    """The Unix time of the oldest record."""
+    role: str = ""
+    severity: str = ""
+    """The lowest severity, in capitals."""
+
+    @property
+    def has_filter(self) -> bool:
+        return self.since is not None or bool(self.role or self.severity)
+
+
+class LogExcerpt(Struct, frozen=True, kw_only=True):
+    """Records of PostgreSQL's log as text, the oldest first, and what was left out."""
+
+    records: list[str]
+    has_earlier: bool
+    """True if more records match than were asked for."""
+    is_complete: bool
+    """True if the search has read each record that could match."""
+    oldest: str
+    """The time of the oldest record that was read, as the server wrote it."""
+    plain_lines: int
+    """The number of lines that were left out because they have no fields to filter by."""
+    undated: int
+    """The number of records that were taken as matches although their time zone is unknown."""
 
 
 class SamplesArguments(Struct, frozen=True, kw_only=True, omit_defaults=True):

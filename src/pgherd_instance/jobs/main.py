@@ -28,7 +28,7 @@ QUERIES = {
     pgjobs.READ_TRANSFER: "jobs.transfer.main:read_progress",
     pgjobs.REQUEST_BACKUP: "jobs.backup.archive_status:answer",
     pgjobs.READ_ARCHIVE: "jobs.backup.read_archive:answer",
-    pgjobs.READ_LOG: "postgres.postgres_log:answer",
+    pgjobs.SEARCH_LOG: "postgres.postgres_log:answer",
     pgjobs.READ_SAMPLES: "sampler.slow:answer",
     pgjobs.END_MIGRATION: "jobs.migration.conversations:end",
 }

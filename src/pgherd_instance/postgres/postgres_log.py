@@ -1,46 +1,67 @@
-"""``read-log``: returns the end of the log files that PostgreSQL writes to the volume.
+"""``search-log``: returns the last matching records of the log files that PostgreSQL writes to the volume.
 
 The container's log has only the messages from before the logging collector started. This works without a server.
 """
 
 from __future__ import annotations
 
+import io
 import os
-from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import Any
+
+import msgspec
 
 from pgherd_instance.config.environment import parse
-from pgherd_instance.system import termination_log
 from pgherd_instance.system.errors import InstanceError
-from pgjobs import Request, csv_log
-from pgjobs.csv_log import PIECE
-from pgjobs.queries import LogArguments
+from pgjobs import Request
+from pgjobs.csv_log import PIECE, Search
+from pgjobs.queries import LogArguments, LogExcerpt
+
+LONGEST_SEARCH = 128 << 20
+"""Bytes that a search reads at most, because it shares the CPU with the server."""
 
 
-def answer(request: Request) -> list[str]:
-    """Return the last ``lines`` entries, split into lines. Raises InstanceError if there is no log."""
+def answer(request: Request) -> Any:
+    """Return a :class:`LogExcerpt` as plain data. Raises InstanceError if there is no log."""
     paths = parse(os.environ).paths
-    count = request.arguments_as(LogArguments).lines
-    if count < 0:
-        raise InstanceError(f"the number of lines is '{count}'. To fix: give a whole number")
-    if not (entries := last_lines(paths.real(paths.pglog), count)):
+    arguments = request.arguments_as(LogArguments)
+    if not _files(directory := paths.real(paths.pglog)):
         raise InstanceError(f"{paths.pglog} has no PostgreSQL log; with logging_collector off, it is in the pod's log")
-    return "\n".join(entries).splitlines()
+    return msgspec.to_builtins(search(directory, arguments))
 
 
-def last_lines(directory: Path, count: int) -> Sequence[str]:
-    """Return the last lines of the newest files, in chronological order."""
+def search(directory: Path, arguments: LogArguments) -> LogExcerpt:
+    """Search the end of the log, and a longer part if the end has too few matches."""
+    files = [file for file in _files(directory) if file.stat().st_mtime >= (arguments.since or 0)]
+    excerpt = _search_end(files, arguments, PIECE)
+    return excerpt if excerpt.has_earlier or excerpt.is_complete else _search_end(files, arguments, LONGEST_SEARCH)
+
+
+def _files(directory: Path) -> list[Path]:
+    """Return the log files, the oldest first."""
     files = [file for file in directory.glob("*.*") if file.suffix in (".csv", ".log") and file.stat().st_size]
-    found: list[str] = []
-    for file in sorted(files, key=lambda file: file.stat().st_mtime, reverse=True):
-        found = [*_lines(file), *found]
-        if len(found) >= count:
-            break
-    return found[-count:] if count else []
+    return sorted(files, key=lambda file: file.stat().st_mtime)
 
 
-def _lines(file: Path) -> Iterator[str]:
-    begin = max(0, file.stat().st_size - PIECE)
-    text = termination_log.text_of(file, begin, PIECE)
-    text = text.partition("\n")[2] if begin else text
-    yield from text.splitlines() if file.suffix == ".log" else csv_log.entries(text)
+def _search_end(files: list[Path], arguments: LogArguments, length: int) -> LogExcerpt:
+    """Search the last ``length`` bytes of all files together."""
+    found, sizes = Search(arguments), [file.stat().st_size for file in files]
+    skipped = max(0, sum(sizes) - length)
+    for file, size in zip(files, sizes, strict=True):
+        if skipped < size:
+            _add(found, file, skipped)
+        skipped = max(0, skipped - size)
+    return found.excerpt(has_read_all=sum(sizes) <= length)
+
+
+def _add(found: Search, file: Path, begin: int) -> None:
+    with file.open("rb") as log:
+        if begin:
+            log.seek(begin)
+            log.readline()
+        lines = io.TextIOWrapper(log, "utf-8", "replace", newline="")
+        if file.suffix == ".log":
+            found.add_plain(line.replace("\0", "") for line in lines)
+        else:
+            found.add_csv(lines, is_cut=bool(begin))

@@ -13,7 +13,7 @@ import pytest
 
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.system.paths import Paths
-from pgjobs import READ_ARCHIVE, READ_LOG, READ_SAMPLES, REQUEST_BACKUP, Answer, Request
+from pgjobs import READ_ARCHIVE, READ_SAMPLES, REQUEST_BACKUP, SEARCH_LOG, Answer, Request
 from tests.pgherd_instance.environments import common
 
 
@@ -39,12 +39,13 @@ def by_protocol(pod: Paths, request: Request) -> Answer:
 
 def test_the_log(pod: Paths) -> None:
     (pod.log / "postgresql-1.log").write_text("one\ntwo\nthree\n")
-    request = Request(kind=READ_LOG, arguments={"lines": 2})
-    assert by_protocol(pod, request) == Answer(result=["two", "three"])
+    request = Request(kind=SEARCH_LOG, arguments={"lines": 2})
+    excerpt = by_protocol(pod, request).result
+    assert (excerpt["records"], excerpt["has_earlier"]) == (["two", "three"], True)
 
 
 def test_an_error_has_no_prefix_of_the_log(pod: Paths) -> None:
-    request = Request(kind=READ_LOG, arguments={"lines": 2})
+    request = Request(kind=SEARCH_LOG, arguments={"lines": 2})
     answer = by_protocol(pod, request)
     assert answer.error.startswith(f"{pod.pglog} has no PostgreSQL log")
 

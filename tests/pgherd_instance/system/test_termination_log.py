@@ -14,6 +14,7 @@ import pytest
 
 from pgherd_instance.postgres import postgres_log
 from pgherd_instance.system import termination_log
+from pgjobs.queries import LogArguments
 from tests.support.servers.postgresql_server import binaries, unprivileged
 
 FAULTY_FILE = """\
@@ -66,9 +67,9 @@ def test_messages_after_the_logging_collector_started(folder: Path, destination:
     run([programs / "postgres", "-D", data, *words])
     assert "could not locate a valid checkpoint record" in termination_log.of_files(logs, before)
     assert not termination_log.of_files(logs, termination_log.sizes(logs))
-    *_, last = postgres_log.last_lines(logs, 50)
+    *_, last = postgres_log.search(logs, LogArguments(lines=50)).records
     assert "database system is shut down" in last or "startup process" in last
-    assert len(postgres_log.last_lines(logs, 2)) == 2
+    assert len(postgres_log.search(logs, LogArguments(lines=2)).records) == 2
 
 
 def test_entries_after_a_very_long_one_are_read(tmp_path: Path) -> None:
@@ -77,7 +78,7 @@ def test_entries_after_a_very_long_one_are_read(tmp_path: Path) -> None:
     with (tmp_path / "postgresql-1.csv").open("w", newline="") as file:
         for severity, message, backend in entries:
             csv.writer(file).writerow([*[""] * 11, severity, "XX000", message, *[""] * 9, backend])
-    assert postgres_log.last_lines(tmp_path, 1) == [" [] PANIC:  no space left"]
+    assert postgres_log.search(tmp_path, LogArguments(lines=1)).records == [" [] PANIC:  no space left"]
     assert termination_log.of_files(tmp_path, {}) == "no space left"
 
 

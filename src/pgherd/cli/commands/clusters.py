@@ -106,6 +106,16 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
     postgres: Annotated[
         bool, typer.Option("--postgres", help="Read PostgreSQL's log file. Works even if PostgreSQL is down.")
     ] = False,
+    since: Annotated[
+        str, typer.Option(help="With --postgres: only records since a time, or of the last 90m or 2h.")
+    ] = "",
+    role: Annotated[
+        str, typer.Option(help="With --postgres: only records of sessions that logged in as this role.")
+    ] = "",
+    severity: Annotated[
+        Literal["warning", "error", "fatal", "panic"] | None,
+        typer.Option(case_sensitive=False, help="With --postgres: only records of this severity or a higher one."),
+    ] = None,
     raw: Annotated[bool, typer.Option("--raw", help="Include routine lines. For one member, keep the JSON.")] = False,
 ) -> None:
     """Print the log of one member, or of all members."""
@@ -118,9 +128,12 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
     if everything and (member or previous):
         raise typer.BadParameter("--all cannot be combined with --member or --previous")
     if postgres and (everything or previous or follow):
-        raise typer.BadParameter("--postgres can only be combined with --member and --tail")
+        raise typer.BadParameter("--postgres cannot be combined with --all, --previous or --follow")
+    if not postgres and (since or role or severity):
+        raise typer.BadParameter("--since, --role and --severity need --postgres")
     if postgres:
-        run(logs_.show_postgres(invocation_of(context), name, member, tail))
+        only = logs_.RecordFilter(since, role, severity or "")
+        run(logs_.show_postgres(invocation_of(context), name, member, tail, only))
     elif everything:
         run(logs_.show_all(invocation_of(context), name, options, raw=raw))
     else:

@@ -6,13 +6,19 @@ Lines of several pods are sorted by time. With ``--follow``, lines that arrive w
 from __future__ import annotations
 
 import asyncio
+import io
 import sys
 from collections import deque
-from collections.abc import Iterable, Mapping
-from dataclasses import replace
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 
+import msgspec
+
+from pgherd.api.duration import parse_duration
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import harmless, note
+from pgherd.client.recovery.timestamps import read_time
 from pgherd.client.session import Session
 from pgherd.client.views.log_lines import (
     SCRUBBER,
@@ -33,8 +39,8 @@ from pgherd.kube.client import LogOptions
 from pgherd.kube.execute import Command, execute
 from pgherd.kube.jobs import CONTAINER, submit
 from pgherd.kube.resources import PODS
-from pgjobs import READ_LOG, Request, csv_log
-from pgjobs.queries import LogArguments
+from pgjobs import SEARCH_LOG, Request, csv_log
+from pgjobs.queries import LogArguments, LogExcerpt
 
 PAUSE = 0.5
 LAST = 200
@@ -44,9 +50,9 @@ ROUTINE = 2000
 END_OF_FILES = f"""
 logs=${{PGLOG:-$PGROOT/pg_log}}
 cd "$PGHERD_POD_ROOT${{logs#"$PGHERD_POD_ROOT"}}" || exit
-ls -tr -- *.csv | xargs tail -q -c {csv_log.PIECE} | tail -c {csv_log.PIECE} | sed -n '/^[0-9]\\{{4\\}}-..-.. /,$p'
+ls -tr -- *.csv | xargs tail -q -c {csv_log.PIECE} | tail -c {csv_log.PIECE}
 """
-"""Prints the newest rows of the CSV logs, from the first complete one."""
+"""Prints the end of the CSV logs."""
 
 
 async def show(invocation: Invocation, name: str, member: str, options: LogOptions, *, raw: bool = False) -> None:
@@ -77,33 +83,86 @@ def _print_line(text: str) -> None:
     sys.stdout.flush()
 
 
-async def show_postgres(invocation: Invocation, name: str, member: str, tail: int | None) -> None:
-    """Print the end of PostgreSQL's own log. Raises PgherdError if the member's container does not run."""
+@dataclass(frozen=True)
+class RecordFilter:
+    """Options that select records of PostgreSQL's own log. ``since`` is a Go duration or a time."""
+
+    since: str = ""
+    role: str = ""
+    severity: str = ""
+
+
+async def show_postgres(invocation: Invocation, name: str, member: str, tail: int | None, only: RecordFilter) -> None:
+    """Print the last matching records of PostgreSQL's own log. Raises PgherdError if the container does not run."""
+    arguments = LogArguments(
+        lines=LAST if tail is None else max(tail, 0),
+        since=read_since(only.since).timestamp() if only.since else None,
+        role=only.role,
+        severity=only.severity.upper(),
+    )
     async with invocation.session() as session:
         pod = await _pod(session, name, member)
         try:
-            lines = await _postgres_log(session, pod, LAST if tail is None else tail)
+            excerpt = await _postgres_log(session, pod, arguments)
         except KubernetesError as error:
             fix = f"pgherd logs {name} --member {pod} --previous shows the container's log"
             raise PgherdError(f"{pod} cannot read PostgreSQL's log ({error}). To fix: {fix}") from None
         except JobError as error:
             raise PgherdError(f"{pod}: {error}") from None
-    for line in lines:
-        sys.stdout.write(f"{harmless(SCRUBBER.scrub(line))}\n")
+    for line in "\n".join(excerpt.records).splitlines():
+        _print_line(SCRUBBER.scrub(line))
+    for sentence in omissions(excerpt):
+        note(f"{pod}: {sentence}", style="yellow")
 
 
-async def _postgres_log(session: Session, pod: str, count: int) -> list[str]:
+def read_since(text: str) -> datetime:
+    """Parse a duration before now, or a time. Raises PgherdError."""
+    try:
+        return datetime.now(UTC) - abs(parse_duration(text))
+    except (ValueError, OverflowError):
+        pass
+    try:
+        return read_time(text)
+    except PgherdError as error:
+        raise PgherdError(f"--since: {error}; or a duration, such as 90m") from None
+
+
+def omissions(excerpt: LogExcerpt) -> Iterator[str]:
+    """Yield a sentence for each way in which the records differ from all that match."""
+    if excerpt.has_earlier:
+        yield f"records before the last {len(excerpt.records)} are left out. To see them, raise --tail"
+    elif not excerpt.is_complete:
+        earlier = f"records before {excerpt.oldest}" if excerpt.oldest else "earlier records"
+        yield f"the log is long, so {earlier} were not searched. The table postgres_log has them"
+    elif not excerpt.records:
+        yield "no record matches"
+    if excerpt.plain_lines:
+        yield "lines outside the CSV log are left out, because they have no fields to filter by"
+    if excerpt.undated:
+        yield "--since was not applied to records whose time zone is not UTC. To fix: set log_timezone to UTC"
+
+
+async def _postgres_log(session: Session, pod: str, arguments: LogArguments) -> LogExcerpt:
     """Ask the pod's program, or else read the files. Spilo has no such program. Raises KubernetesError, JobError."""
     ref = PODS.at(session.namespace, pod)
     try:
-        return list(await submit(session.kube, ref, Request.of(READ_LOG, LogArguments(lines=count)), reads=True))
+        return msgspec.convert(
+            await submit(session.kube, ref, Request.of(SEARCH_LOG, arguments), reads=True), LogExcerpt
+        )
     except Forbidden:
         raise
     except (KubernetesError, UnknownJob):
         done = await execute(session.kube, ref, Command(["sh", "-c", END_OF_FILES], CONTAINER, reads=True))
-    if not (entries := list(csv_log.entries(done.stdout.decode("utf-8", "replace")))):
+    return search_output(done.stdout, arguments)
+
+
+def search_output(printed: bytes, arguments: LogArguments) -> LogExcerpt:
+    """Search what :data:`END_OF_FILES` has printed. Raises JobError if that is nothing."""
+    if not printed:
         raise JobError("the volume has no PostgreSQL log; with logging_collector off, it is in the pod's log")
-    return "\n".join(deque(entries, maxlen=max(count, 0))).splitlines()
+    search, is_cut = csv_log.Search(arguments), len(printed) >= csv_log.PIECE
+    search.add_csv(io.StringIO(printed.decode("utf-8", "replace"), newline=""), is_cut=is_cut)
+    return search.excerpt(has_read_all=not is_cut)
 
 
 async def show_all(invocation: Invocation, name: str, options: LogOptions, *, raw: bool = False) -> None:
