@@ -36,9 +36,10 @@ def plan_personal_logins(cluster: Cluster) -> Iterator[Step]:
 def _next(cluster: Cluster, pending: PendingLogin, until: datetime, catalogs: Catalogs) -> Step:
     name, rights, options = login_role(pending.user), rights_of(cluster.context, pending), cluster.config.teams_api
     existing, expiry = catalogs.roles.get(name), format_time(until)
-    if existing is not None and existing.verifier == Verifier(pending.verifier.reveal()):
-        return _answer(cluster, pending, "Approved", f"{name} may log in until {expiry}; {rights.why}")
     admin = options.team_admin_role if catalogs.has_role(options.team_admin_role) else ""
+    if existing is not None and existing.verifier == Verifier(pending.verifier.reveal()):
+        why = _without_admin(options.team_admin_role) if rights.admin and not admin else rights.why
+        return _answer(cluster, pending, "Approved", f"{name} may log in until {expiry}; {why}")
     return GiveLogin(
         reason=f"{pending.user} asks for a login, and Kubernetes allows it",
         role=name,
@@ -49,6 +50,12 @@ def _next(cluster: Cluster, pending: PendingLogin, until: datetime, catalogs: Ca
         taken=admin if existing is not None and existing.is_member_of(admin) and not rights.admin else "",
         settings=tuple(sorted(options.team_api_role_configuration.items())),
     )
+
+
+def _without_admin(role: str) -> str:
+    """Explain why a user who is entitled to a team member's rights has not got them."""
+    cause = f"the role {role} of team_admin_role does not exist" if role else "the option team_admin_role is empty"
+    return f"without a team member's rights, because {cause}: ask for roles that you need"
 
 
 def _obstacle(cluster: Cluster, pending: PendingLogin, until: datetime) -> str:

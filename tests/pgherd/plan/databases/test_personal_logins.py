@@ -55,6 +55,20 @@ def test_approval_follows_once_the_database_has_the_verifier() -> None:
 
 
 @pytest.mark.parametrize(
+    ("role", "said"),
+    [
+        ("admin", "; with a team member's rights, because ann may edit the manifest"),
+        ("", "; without a team member's rights, because the option team_admin_role is empty"),
+        ("boss", "; without a team member's rights, because the role boss of team_admin_role does not exist"),
+    ],
+)
+def test_approval_announces_only_rights_that_were_given(role: str, said: str) -> None:
+    known = RoleFacts("login:ann", frozenset({"LOGIN"}), Verifier(TEXT))
+    (answer,) = answers(replace(ANN, edits=True), roles=(known,), options={"team_admin_role": role})
+    assert said in answer
+
+
+@pytest.mark.parametrize(
     ("asked", "why"),
     [
         (
