@@ -59,6 +59,11 @@ class Namesakes:
                 found.append(Namesake(uid, last_sign, since, beat.sequence if beat else -1, self.origin(uid)))
         return found
 
+    def has_other_namespace(self, namespace: str) -> bool:
+        """True if a cluster outside this namespace owns one of the archives."""
+        records = (record.read(self.root(uid)) for uid in self._uids())
+        return any(owned and owned.owner.namespace != namespace for owned in records)
+
     def has_backup(self, uid: str) -> bool:
         return _last_backup(self.root(uid)) is not None
 

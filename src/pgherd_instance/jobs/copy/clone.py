@@ -272,14 +272,20 @@ def refuse_other_namespace(variables: Mapping[str, str]) -> None:
 def latest_namesake(variables: Mapping[str, str]) -> Mapping[str, str]:
     """Return the archive with the latest data, if only a name selects the source. Raises ArchiveError.
 
-    It never looks in another namespace.
+    It never chooses an archive of another namespace. Raises InstanceError if there are only such archives.
     """
     namespace = variables.get(SOURCE_NAMESPACE)
     if not namespace or record.version_in(variables):
         return variables
     namesakes = Namesakes(variables)
     try:
-        chosen = predecessor.choose(namesakes.read(namespace), namesakes.uid)
+        archives = namesakes.read(namespace)
+        if not archives and not namesakes.uid and namesakes.has_other_namespace(namespace):
+            raise InstanceError(
+                f"{REFUSED}the archives in {namesakes.parent} belong to another namespace than {namespace}. "
+                "To fix: set spec.clone.uid to the source's metadata.uid"
+            )
+        chosen = predecessor.choose(archives, namesakes.uid)
     except Refused as error:
         logger.warning("cannot look for archives with a uid: %s", error)
         return variables

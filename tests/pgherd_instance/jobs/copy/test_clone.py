@@ -15,7 +15,7 @@ from pgarchive.store import open_store
 from pgherd_instance.config import wal_environment
 from pgherd_instance.config.archive_settings import FROM_ARCHIVE
 from pgherd_instance.config.environment import parse
-from pgherd_instance.jobs.copy.clone import from_archive, refuse_other_namespace
+from pgherd_instance.jobs.copy.clone import from_archive, latest_namesake, refuse_other_namespace
 from pgherd_instance.jobs.restore import restore_in_place
 from pgherd_instance.postgres.programs import InstanceLayout
 from pgherd_instance.system.errors import ConfigurationError, InstanceError
@@ -196,3 +196,21 @@ def test_a_clone_of_another_namespace_needs_the_path(tmp_path: Path) -> None:
         clone("staging")
     clone("staging", CLONE_WALG_FILE_PREFIX=str(place))
     clone("prod")
+
+
+def test_the_latest_data_of_another_namespace_needs_the_uid(tmp_path: Path) -> None:
+    uid = "0b1c2d3e-0000-4000-8000-000000000001"
+    place = tmp_path / f"spilo/acid-shop/{uid}/wal"
+    place.mkdir(parents=True)
+    record.claim(open_store({"WALG_FILE_PREFIX": str(place)}), record.Cluster("prod", "acid-shop"))
+    by_name = {"CLONE_SCOPE": "acid-shop", "CLONE_WAL_S3_BUCKET": "on-this-machine", "PGHERD_BUCKETS": str(tmp_path)}
+
+    def source(**more: str) -> str:
+        environment = parse({**common("acid-copy", "staging", "10.0.0.1", "18"), **by_name, **more})
+        variables = record.without_version(wal_environment.variables(environment, wal_environment.CLONE, "18"))
+        return latest_namesake(variables)["WALG_FILE_PREFIX"]
+
+    with pytest.raises(InstanceError, match=r"another namespace than staging\. To fix: set spec\.clone\.uid") as raised:
+        source()
+    assert uid not in str(raised.value)
+    assert source(CLONE_WAL_BUCKET_SCOPE_SUFFIX=f"/{uid}") == f"{place}/"
