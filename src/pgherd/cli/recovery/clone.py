@@ -13,6 +13,7 @@ from functools import partial
 from pgherd.api.conditions import ConditionType
 from pgherd.api.duration import parse_duration
 from pgherd.api.manifest.clone import LATEST
+from pgherd.api.manifest.names import service_name_faults
 from pgherd.cli import output
 from pgherd.cli.delete import await_end
 from pgherd.cli.invocation import Invocation
@@ -89,6 +90,8 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
     """Create or refresh the clone, or set its expiry. Raises PgherdError if the archive does not cover the time."""
     if options.backup and not options.at:
         raise PgherdError("--backup needs --at")
+    if options.name and (faults := service_name_faults(options.name)):
+        raise PgherdError(f"--as {options.name} {faults[0].problem}. To fix: {faults[0].fix}")
     until = datetime.now(UTC) + _parse_ttl(options.ttl)
     new = options.name or default_clone_name(name)
     async with invocation.session() as session:
