@@ -56,8 +56,12 @@ def doctor(
     context: typer.Context,
     output: Output = Format.TABLE,
     machine: Annotated[
-        bool, typer.Option("--machine/--no-machine", help="Check the requirements of pgherd up.")
-    ] = True,
+        bool | None,
+        typer.Option(
+            "--machine/--no-machine",
+            help="Check the requirements of pgherd up. Default: unless another cluster answers.",
+        ),
+    ] = None,
     cluster: Annotated[bool, typer.Option("--cluster/--no-cluster", help="Check the operator's requirements.")] = True,
     everywhere: Annotated[
         bool, typer.Option("--all-namespaces", "-A", help="Check the clusters of all namespaces.")

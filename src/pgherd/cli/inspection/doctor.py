@@ -12,14 +12,23 @@ from pgherd.client.views.checks import Check, CheckState
 from pgherd.client.views.cluster_checks import database_clusters, installation, operator_settings, rights
 from pgherd.errors import PgherdError
 
+API_SERVER = "API server"
 
-async def show(invocation: Invocation, form: Format, *, machine: bool, cluster: bool, everywhere: bool = False) -> None:
-    """Print the checks; exit code 1 when something is missing."""
+
+async def show(
+    invocation: Invocation, form: Format, *, machine: bool | None, cluster: bool, everywhere: bool = False
+) -> None:
+    """Print the checks; exit code 1 when something is missing.
+
+    By default, this machine is checked unless a Kubernetes cluster other than the local one answers.
+    """
     sections: dict[str, list[Check]] = {}
-    if machine:
-        sections["this machine"] = _machine()
     if cluster:
         sections["cluster"] = await _cluster(invocation, everywhere)
+    if machine is None:
+        machine = invocation.is_local or not _has_answered(sections.get("cluster", []))
+    if machine:
+        sections = {"this machine": _machine(), **sections}
     if form.for_programs:
         output.data({where: [_plain(check) for check in checks] for where, checks in sections.items()}, form)
     else:
@@ -31,6 +40,10 @@ async def show(invocation: Invocation, form: Format, *, machine: bool, cluster: 
             output.table(["CHECK", "STATE", "FOUND", "TO FIX"], rows)
     if any(check.state is CheckState.MISSING for checks in sections.values() for check in checks):
         raise typer.Exit(1)
+
+
+def _has_answered(checks: list[Check]) -> bool:
+    return any(check.title != API_SERVER or check.state is not CheckState.MISSING for check in checks)
 
 
 def _plain(check: Check) -> dict[str, str]:
@@ -55,4 +68,4 @@ async def _cluster(invocation: Invocation, everywhere: bool) -> list[Check]:
             checks += [await rights(session), await operator_settings(session)]
             return [*checks, *await database_clusters(session, everywhere=everywhere)]
     except PgherdError as error:
-        return [Check("API server", CheckState.MISSING, str(error), "check the kubeconfig, or run pgherd up")]
+        return [Check(API_SERVER, CheckState.MISSING, str(error), "check the kubeconfig, or run pgherd up")]

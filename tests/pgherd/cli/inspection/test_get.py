@@ -143,3 +143,10 @@ async def test_a_problem_and_an_unread_version_in_another_namespace_are_named(se
     monkeypatch.setenv("FORCE_COLOR", "1")
     assert f"default/acid-shop: {message} -n default" in (await server.pgherd("get", "-A", "-n", "other")).err
     assert f"acid-shop: {message} -n default" in (await server.pgherd("get", "-n", "default")).err
+
+
+@pytest.mark.system
+async def test_doctor_checks_this_machine_only_on_request_if_another_cluster_answers(server):
+    assert list(yaml.safe_load((await server.pgherd("doctor", "-o", "yaml")).out)) == ["cluster"]
+    asked = await server.pgherd("doctor", "--machine", "-o", "yaml")
+    assert list(yaml.safe_load(asked.out)) == ["this machine", "cluster"]
