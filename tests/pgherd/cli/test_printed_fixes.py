@@ -100,6 +100,13 @@ async def test_commands_lead_to_the_secret_of_a_tenant(
         assert await in_shell(server, kubectl_path, str(caught.value).partition("To fix: ")[2]) == expected
 
 
+async def test_a_restore_without_a_terminal_asks_for_yes_before_it_reads_the_archive(server: Server) -> None:
+    await make_cluster(server)
+    refusal = await server.pgherd("restore", NAME, "--at", "latest")
+    assert refusal.code
+    assert "Pass --yes to confirm" in refusal.err
+
+
 async def test_a_backup_of_a_hibernated_cluster_asks_to_wake_it(server: Server) -> None:
     await make_cluster(server, hibernated=True)
     preview = await server.pgherd("backup", NAME, "--dry-run")

@@ -154,7 +154,7 @@ def test_the_judge_finds_that_0_4_cannot_restore_the_records_of_an_extension() -
 def test_restore_to_a_new_cluster(scene: Scene) -> None:
     before = scene.change()
     words = ("restore", scene.cluster.name, "--as", "acid-then", "--at", scene.time_before_more_changes())
-    said = question(scene.place, *words)
+    said = pgherd(scene.place, *words, "--dry-run").stderr
     command(scene.place, *words)
     with copy_named(scene, "acid-then") as copy:
         copies.CLONE.judge(before, take(of_cluster(copy)), said)

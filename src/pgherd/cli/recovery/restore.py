@@ -5,6 +5,7 @@ The result is an ordinary manifest with ``spec.clone``. ``--dry-run`` prints it,
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -102,6 +103,9 @@ async def restore(invocation: Invocation, name: str, options: Restore) -> None:
     timestamp = read_recovery_time(options.at)
     async with invocation.session() as session:
         source = await find(session, name, for_backups=True)
+        if not (options.dry_run or sys.stdin.isatty()):
+            # Reading the archive takes long, and the later question would fail as well.
+            confirm(f"Create a new cluster with the data of {session.namespace}/{name}?", yes=options.yes)
         timestamp = await resolve_time(session, name, timestamp)
         when = f"{timestamp:%Y-%m-%d %H:%M:%S%z}" if isinstance(timestamp, datetime) else "the end of the archive"
         content = await archive_to_restore(session, name, timestamp)
