@@ -104,7 +104,7 @@ async def find(session: ReadingSession, name: str, *, for_backups: bool = False)
         names = [
             cluster.metadata.name for cluster in await session.kube.list(POSTGRESQLS, Selection(session.namespace))
         ]
-        there = f"there are {', '.join(sorted(names))}" if names else "there is none"
+        there = f"there {'are' if len(names) > 1 else 'is'} {', '.join(sorted(names)) or 'none'}"
         deleted = f"If it was deleted: pgherd backups {name} -n {session.namespace} --deleted. " if for_backups else ""
         raise PgherdError(
             f"postgresql {session.namespace}/{name} does not exist on {session.server}; {there} in this namespace. "

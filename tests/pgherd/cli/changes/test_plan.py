@@ -147,7 +147,7 @@ async def test_the_configuration_is_found_or_must_be_named(server: Server) -> No
 
 async def test_an_unknown_cluster_is_reported_with_the_existing_ones(server: Server) -> None:
     await make_cluster(server)
-    with pytest.raises(PgherdError, match=rf"default/other does not exist.*there are {NAME}"):
+    with pytest.raises(PgherdError, match=rf"default/other does not exist.*there is {NAME}"):
         await show(server.invocation, "other", PlanOptions())
 
 

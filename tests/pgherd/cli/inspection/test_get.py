@@ -57,7 +57,7 @@ async def test_the_columns_are_those_of_the_definition(server: Server) -> None:
     missing = await server.pgherd("status", "none")
     assert missing.code == 1
     assert missing.err.startswith("pgherd: postgresql default/none does not exist")
-    assert "there are acid-minimal-cluster in this namespace" in missing.err
+    assert "there is acid-minimal-cluster in this namespace" in missing.err
     assert (await server.pgherd("get", "none")).err == missing.err
     elsewhere = await server.pgherd("-n", "nowhere", "status", "default/acid-minimal-cluster")
     assert (elsewhere.code, "namespace default conflicts" in elsewhere.err) == (2, True)
