@@ -169,7 +169,8 @@ def test_an_empty_service_is_reported_without_a_limit() -> None:
         "With spec.maxReplicaLag, it would fall back to the primary"
     )
     assert condition(PRIMARY) == (
-        "False SingleMember: Service acid-demo-repl leads to no pod, because the cluster has one member"
+        "False SingleMember: Service acid-demo-repl leads to no pod, because the cluster has one member. "
+        "With spec.maxReplicaLag, it would fall back to the primary"
     )
 
 

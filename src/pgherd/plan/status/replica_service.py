@@ -46,8 +46,9 @@ def replica_service_conditions(observed: Observed, members: int | None) -> Seque
         reason, message = Reason.PRIMARY_SERVES, f"Service {name} leads to the primary"
     else:
         reason, message = Reason.NO_ENDPOINTS, f"Service {name} leads to no pod{' that serves' if failing else ''}"
-    if members == 1:
-        return (DerivedCondition(_KIND, False, Reason.SINGLE_MEMBER, f"{message}, because the cluster has one member"),)
     fix = "" if is_limited else ". With spec.maxReplicaLag, it would fall back to the primary"
+    if members == 1:
+        message += f", because the cluster has one member{fix}"
+        return (DerivedCondition(_KIND, False, Reason.SINGLE_MEMBER, message),)
     message += f", because no replica is available{left_out}{fix}"
     return (DerivedCondition(_KIND, False, reason, message, details=Details(replicas_lag=bool(lagging))),)
