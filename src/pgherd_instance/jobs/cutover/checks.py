@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -38,6 +39,8 @@ from pgjobs.trials import LIBRARIES, NotTried, Start, needs_trial, refused_param
 
 MAX_LAG = 16 * 1024 * 1024
 """Bytes that a replica may be behind before the primary stops (spec lifecycle 6.4)."""
+CATCH_UP = 30.0
+"""Seconds that a replica gets to come within that limit. A mere switch of the WAL segment can exceed it briefly."""
 
 FindObstacles = Callable[[str, Declared], Iterable[obstacles.Obstacle]]
 """Finds the obstacles that only one method of upgrading has. Its first argument is the primary's connection string."""
@@ -104,19 +107,38 @@ def require_leader(store: Dcs) -> Cluster:
 
 
 def require_cluster(store: Dcs, request: Journal, conninfo: str) -> None:
-    """Raise Refused unless this member leads, and all others have caught up."""
+    """Raise Refused unless this member leads, and all others catch up soon."""
     cluster = require_leader(store)
     if len(cluster.members) != request.members:
         raise Refused(f"expected {request.members} members, found {len(cluster.members)}")
+    await_replicas(conninfo, [str(member.name) for member in cluster.members if member.name != store.name])
+    require_leader(store)  # again, because of the wait
+
+
+def await_replicas(conninfo: str, names: Sequence[str], patience: float = CATCH_UP) -> None:
+    """Wait until these replicas stream within :data:`MAX_LAG`. Raises Refused after ``patience`` seconds."""
+    deadline = time.monotonic() + patience
+    while problems := _replica_problems(conninfo, names):
+        if time.monotonic() >= deadline:
+            fix = "try again when pgherd status shows that all replicas stream without lag"
+            raise Refused(f"after {patience:.0f} s, {' and '.join(problems)}. To fix: {fix}")
+        time.sleep(0.5)
+
+
+def _replica_problems(conninfo: str, names: Sequence[str]) -> list[str]:
     with sessions.connect(conninfo) as server:
         lags = server.execute(
             "SELECT application_name, pg_catalog.pg_wal_lsn_diff(pg_catalog.pg_current_wal_lsn(), replay_lsn)"
             " FROM pg_catalog.pg_stat_replication WHERE state = 'streaming'"
         ).fetchall()
-    behind = {name: lag for name, lag in lags if lag is not None}
-    for member in cluster.members:
-        if member.name != store.name and behind.get(member.name, MAX_LAG + 1) > MAX_LAG:
-            raise Refused(f"{member.name} is not streaming or lags too far behind")
+    behind = {name: int(lag) for name, lag in lags if lag is not None}
+    problems = []
+    for name in names:
+        if name not in behind:
+            problems.append(f"{name} is not streaming")
+        elif behind[name] > MAX_LAG:
+            problems.append(f"{name} is {behind[name] / 2**20:.1f} MiB behind (the limit is {MAX_LAG >> 20} MiB)")
+    return problems
 
 
 def keeper(layout: InstanceLayout, store: Dcs) -> tuple[str, str]:
