@@ -183,8 +183,8 @@ KINDS: Mapping[str, OperationKind] = {
         {"role": "the role, by default all that have rotation enabled"},
         consequence=(
             "Open connections continue. If the role keeps its name, the next login needs the new password from the "
-            "Secret; otherwise the previous login works until it is removed. Standby clusters need a copy of a new "
-            "replication password."
+            "Secret; otherwise the previous login works until it is removed. The Secrets of standby clusters keep "
+            "the old passwords: copy each new one to them."
         ),
         restarts="Sets the rolling update flag if it changes the superuser or replication password.",
         button="Rotate the password",
