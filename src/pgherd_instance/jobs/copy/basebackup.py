@@ -52,6 +52,7 @@ def main(arguments: Sequence[str]) -> int:
         is_copied = _copy_changed_pages(options.datadir, options.connstring, options.retries)
         if not (is_copied or copy(new_data.staging(options.datadir), options.connstring, options.retries)):
             return 1
+    new_data.forget_report_of_source(options.datadir)
     new_data.complete(options.datadir)
     return 0
 

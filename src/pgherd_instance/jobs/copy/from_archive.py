@@ -104,6 +104,7 @@ def main(arguments: Sequence[str]) -> int:
                 if unproven_data.awaited(VolumeLayout(options.datadir)) and options.environment.name != STANDBY:
                     history.record_return(directory, switches.read(archive.stores))
                 VolumeLayout(options.datadir).from_archive.write_text("")
+        new_data.forget_report_of_source(options.datadir)
         new_data.complete(options.datadir)
     except ArchiveError as error:
         return _give_up(logging.WARNING, str(error), options.environment)

@@ -16,6 +16,7 @@ from pathlib import Path
 from pgarchive.ownership import notes
 from pgarchive.system.durability import sync
 from pgherd_instance.generations import fallback, history
+from pgherd_instance.postgres import recovery_report
 from pgherd_instance.system import tablespaces
 from pgherd_instance.system.volume import VolumeLayout
 
@@ -34,6 +35,12 @@ def complete(data: Path) -> None:
     sync(data.parent)
     bootstrap_marker(data).unlink(missing_ok=True)
     fallback.release(VolumeLayout(data))
+
+
+def forget_report_of_source(data: Path) -> None:
+    """Delete the recovery report in the staging directory if it begins a standby cluster. A replica keeps it."""
+    if bootstrap_marker(data).exists():
+        (staging(data) / recovery_report.FILE).unlink(missing_ok=True)
 
 
 def bootstrap_marker(data: Path) -> Path:
