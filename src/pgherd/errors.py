@@ -120,6 +120,10 @@ class Unreachable(PgherdError):
     """No answer: the peer may or may not have acted."""
 
 
+class TimedOut(PgherdError):
+    """A wait has ended before its goal. The work goes on."""
+
+
 class PatroniError(PgherdError):
     """Patroni's REST API refused; ``code`` is the HTTP status."""
 

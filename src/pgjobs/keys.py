@@ -274,6 +274,12 @@ APPLIED = _annotation(
     "pgherd.io/applied", "each object that pgherd applies", _OPERATOR, "A digest of the manifest that was applied last."
 )
 REFUSALS = _annotation("pgherd.io/refusals", _CLUSTER, _OPERATOR, "The values that a trial has refused, as JSON.")
+ROLLOUT_GROUP = _label(
+    "pgherd.io/rollout-group",
+    _CLUSTER,
+    _USER,
+    "Orders changes that reach several clusters. Lower numbers go first, and clusters without the label last.",
+)
 ROLLOUT_SLOT = _annotation(
     "pgherd.io/update-turn", _CLUSTER, _OPERATOR, "The time at which the cluster took its rollout slot."
 )

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import copy
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -29,18 +30,20 @@ from pgherd.cli.commands import (
     standbys,
     transfers,
 )
+from pgherd.cli.failures import USAGE
 from pgherd.cli.invocation import Invocation
 from pgherd.client.go_flags import unix_flags
 
 GROUPS = {
     "Everyday": "up create get status psql connect plan apply logs console",
-    "Change": "set scale upgrade rehearse migrate now hibernate wake delete",
+    "Change": "set scale wait upgrade rehearse migrate now hibernate wake delete",
     "Back up and copy": "backup backups restore clone recover dump load import export",
     "Investigate": "why history slow advise report doctor",
     "Operate": "switchover failover restart reload rebuild move pause resume promote demote cancel terminate",
     "Log in": "password login rotate",
     "Set up": "validate explain render schema crd config helm-values run version down local",
 }
+TYPER_USAGE = 2
 GROUP_OF = {name: group for group, names in GROUPS.items() for name in names.split()}
 """The order of the commands in the help. Plain ``pgherd`` shows only the first group."""
 
@@ -65,8 +68,24 @@ class GroupedCommands(TyperGroup):
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         if not args and not ctx.resilient_parsing:
             typer.echo(self.overview(ctx.info_name))
-            ctx.exit(2)
-        return super().parse_args(ctx, args)
+            ctx.exit(USAGE)
+        with _own_usage_code():
+            return super().parse_args(ctx, args)
+
+    def invoke(self, ctx: Any) -> Any:
+        with _own_usage_code():
+            return super().invoke(ctx)
+
+
+@contextmanager
+def _own_usage_code() -> Iterator[None]:
+    """Replace Typer's exit code for usage errors, which is also ours for pending steps."""
+    try:
+        yield
+    except typer.TyperException as error:
+        if error.exit_code == TYPER_USAGE:
+            error.exit_code = USAGE
+        raise
 
 
 GLOBAL_OPTIONS = {"--kubeconfig": "--kubeconfig", "--context": "--context", "--namespace": "--namespace", "-n": "-n"}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -11,6 +11,9 @@ from pgherd.cli.completion import cluster_names, clusters_in_namespace
 from pgherd.cli.failures import USAGE
 from pgherd.cli.invocation import Invocation, run
 from pgherd.cli.output import Format, note
+
+if TYPE_CHECKING:
+    from pgherd.cli.selection import ClusterSelection
 
 THE_ONLY_ONE = "the only one"
 """Default of :data:`OptionalName`. It is not empty, so that a script's empty variable selects no cluster."""
@@ -20,7 +23,8 @@ NAMES_LISTED = 10
 def _in_its_namespace(context: typer.Context, name: str) -> str:
     """Accept NAMESPACE/NAME, the form used in output. Selects the namespace and returns the name."""
     namespace, slash, alone = name.partition("/")
-    if not slash or not isinstance(context.obj, Invocation):
+    is_assignment = context.params.get("labels") or context.params.get("everywhere")  # `set -l` takes no name
+    if not slash or is_assignment or not isinstance(context.obj, Invocation):
         return name
     if context.obj.namespace not in (None, namespace):
         raise typer.BadParameter(f"namespace {namespace} conflicts with -n {context.obj.namespace}. Pass only one")
@@ -74,6 +78,21 @@ Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.")
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation.")]
 MemberOption = Annotated[str, typer.Option("--member", "-m", help="Alternative to the member argument.")]
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Preview the steps and change nothing.")]
+Names = Annotated[list[str] | None, typer.Argument(help="Cluster names. Default: all.")]
+Everywhere = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Select clusters in all namespaces.")]
+Labels = Annotated[str, typer.Option("--selector", "-l", help="Select clusters by label, for example stage=canary.")]
+Wait = Annotated[bool, typer.Option("--wait", help="Wait until the change is in effect, as pgherd wait does.")]
+Timeout = Annotated[int, typer.Option(min=0, metavar="SECONDS", help="Stop waiting after this time.")]
+TIMEOUT = 1800
+
+
+def selection_of(names: list[str] | None, everywhere: bool, labels: str = "") -> ClusterSelection:
+    """Raises BadParameter if both names and labels are given."""
+    from pgherd.cli.selection import ClusterSelection
+
+    if names and labels:
+        raise typer.BadParameter("give either names or --selector")
+    return ClusterSelection(names or (), everywhere, labels)
 
 
 def one_member(argument: str, option: str) -> str:

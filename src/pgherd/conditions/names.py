@@ -44,6 +44,8 @@ class ConditionType(StrEnum):
     """The manifest is not rolled out yet, or the cluster is recovering. Present only while that is so."""
     STALLED = "Stalled"
     """The cluster or its last change has failed. Unknown while a problem may still pass; absent without one."""
+    ROLLED_OUT = "RolledOut"
+    """The manifest and the operator's configuration are in effect, and the cluster is healthy. Scripts wait for it."""
     SURVIVES_ZONE_LOSS = "SurvivesZoneLoss"
     """Each commit is in two zones. Present with ``spreadMembers``, and for synchronous clusters in several zones."""
     ISOLATED = "Isolated"

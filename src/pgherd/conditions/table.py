@@ -470,5 +470,16 @@ CONDITIONS: Mapping[str, Description] = {
         },
         good=False,
     ),
+    ConditionType.ROLLED_OUT: Description(
+        Topic.CHANGES,
+        "scripts.md",
+        Evidence(Witness.API_SERVER, "`Progressing`, `Reconciling` and `Stalled`"),
+        {
+            Reason.AS_WANTED: Meaning(ROUTINE, "each change is in effect, and the cluster is healthy"),
+            Reason.UPDATING: Meaning(ROUTINE, "a change or a recovery is under way, or other clusters go first"),
+            Reason.BLOCKED: Meaning(ROUTINE, "a change waits for the user or a maintenance window", names_edits=True),
+            Reason.FAILING: Meaning(ROUTINE, "the cluster or its last change has failed", names_edits=True),
+        },
+    ),
 }
 """The most urgent conditions come first. Without its evidence, any of them has the reason ``Unknown``."""

@@ -202,7 +202,7 @@ class Controller:
             return None
         if tombstone is not None and await self.clients.kube.find(POSTGRESQLS.at(*key)) is not None:
             return None  # it was recreated; the event is still to come
-        config = self.configuration()
+        began_at, config = time.monotonic(), self.configuration()
         planned = await self._observe_and_plan(target, config, gone=resource is None)
         self.standbys.follow(planned.observed, lambda source: self.queue.add_after(source, SOON))
         is_current = key in self.deleted if resource is None else await self._is_newest(planned.observed, resource)
@@ -234,7 +234,7 @@ class Controller:
             result = PassResult.FAILED
         if (unwritten := self.historian.trouble(key)) is not None:
             errors.append(unwritten)
-        await self.rollout.end(planned)
+        await self.rollout.end(planned, began_at)
         self._settle(planned, gone=resource is None)
         end = PassEnd(
             errors, changed=bool(outcome.done), heard=heard, resource=target, has_gaps=key in self.reporter.gaps

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.controllers.rollout_order import RolloutOrder
 from pgherd.errors import NotFound
 from pgherd.facts.key import Key
 from pgherd.facts.objects.postgresql import PostgresqlResource
@@ -22,7 +23,7 @@ from pgherd.kube.queue import Priority, Queue
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.kube.store import Change
 from pgherd.lanes import computed
-from pgherd.plan.rollout_slots import needs_rollout_slot
+from pgherd.plan.rollout_slots import holds_rollout, needs_rollout_slot
 from pgherd.planning.passes import PlannedPass, is_deleting
 from pgjobs.keys import MAINTENANCE_UNTIL, ROLLOUT_SLOT
 from pgjobs.values import format_time, parse_time
@@ -43,26 +44,39 @@ class Rollout:
     _waiting: dict[Key, None] = field(default_factory=dict)
     _stuck: tuple[Key, ...] = ()
 
+    def __post_init__(self) -> None:
+        self._order = RolloutOrder(self.caches, self.queue, self.is_managed)
+
     def rollout_wait_reason(self, resource: PostgresqlResource, config: OperatorConfiguration) -> str:
         """Why this cluster has to wait for others; empty when it need not."""
-        return "" if _goes_at_once(resource) else self._slots().before(resource.key, config.max_updating_clusters)
+        if _goes_at_once(resource):
+            return ""
+        return self._order.wait_reason(resource) or self._slots().before(resource.key, config.max_updating_clusters)
 
     async def begin(self, planned: PlannedPass, config: OperatorConfiguration) -> bool:
-        """Take a slot if the plan needs one. Returns False if the last one was taken since the observation."""
+        """Take a slot if the plan needs one. Returns False if it must wait after all, and plan again."""
         observed, resource, limit = planned.observed, planned.observed.resource, config.max_updating_clusters
         if resource is None or is_deleting(observed):
             self._waiting.pop(observed.key, None)
             return True
         if observed.rollout_wait_reason:
-            self._waiting[observed.key] = None
+            if self._order.wait_reason(resource):
+                self._pass_on(observed.key)
+            else:
+                self._waiting[observed.key] = None
             return True
-        needed = bool(limit) and not _goes_at_once(resource) and await computed(needs_rollout_slot, planned.plan)
-        if needed and self._slots().before(observed.key, limit):
+        is_ruled = (bool(limit) or self._order.has_groups) and not _goes_at_once(resource)
+        needed = is_ruled and await computed(needs_rollout_slot, planned.plan)
+        begins = needed and ROLLOUT_SLOT not in resource.metadata.annotations
+        if (begins and not self._order.admits(resource, config)) or (
+            needed and self._slots().before(observed.key, limit)
+        ):
             return False
+        self._order.withdraw(observed.key)
         if observed.key in self._waiting:
             del self._waiting[observed.key]
             self._wake(0 if needed else 1)
-        if needed and ROLLOUT_SLOT not in resource.metadata.annotations:
+        if begins:
             self._begun.add(observed.key)
             try:
                 await self._annotate(observed.key, format_time(datetime.now(UTC)))
@@ -71,13 +85,16 @@ class Rollout:
                 self._begun.discard(observed.key)
         return True
 
-    async def end(self, planned: PlannedPass) -> None:
+    async def end(self, planned: PlannedPass, began_at: float) -> None:
         """Release the slot once all members are healthy and no steps remain. A failed change keeps it."""
         observed, plan = planned.observed, planned.plan
+        has_failed = planned.context is not None and planned.context.failed_change is not None
+        is_settled = not has_failed and not planned.unsettled and not any(plan.steps)
+        has_finished = is_settled and planned.context is not None and not holds_rollout(plan)
+        self._order.note_pass(observed.key, began_at, has_finished=has_finished)
         if observed.resource is None or ROLLOUT_SLOT not in observed.resource.metadata.annotations:
             return
-        has_failed = planned.context is not None and planned.context.failed_change is not None
-        if not has_failed and not planned.unsettled and not any(plan.steps):
+        if is_settled:
             await self._annotate(observed.key, None)
         elif (stuck := self._slots().stuck) != self._stuck:
             self._stuck = stuck
@@ -88,12 +105,19 @@ class Rollout:
         old, new = change.old, change.new
         if change.resource is not POSTGRESQLS:
             return
+        self._order.on_change(*(one if isinstance(one, PostgresqlResource) else None for one in (old, new)))
         if isinstance(new, PostgresqlResource) and ROLLOUT_SLOT in new.metadata.annotations and self.is_managed(new):
             self._marked.add(new.key)
         elif isinstance(old, PostgresqlResource) and old.key in self._marked:
             self._marked.discard(old.key)
             was_stuck, self._stuck = self._stuck, self._slots().stuck
             self._wake(1 if was_stuck == self._stuck else len(self._waiting))
+
+    def _pass_on(self, key: Key) -> None:
+        """Leave the line for a slot, so that a cluster that waits for a group never keeps that group waiting."""
+        if key in self._waiting:
+            del self._waiting[key]
+            self._wake(1)
 
     def _wake(self, count: int) -> None:
         for key in list(self._waiting)[:count]:

@@ -31,7 +31,8 @@ class Blocked:
 
     ``because`` gives the reason, and must not contain values that keep changing. ``seconds`` is the time until the next
     check, if no event announces the end. ``alarm`` raises a warning event. ``read_again`` marks an obstacle inside the
-    database, which has to be polled. ``needs_user`` marks one that stays until the user fixes it.
+    database, which has to be polled. ``needs_user`` marks one that stays until the user fixes it, and
+    ``awaits_window`` one that ends with the next maintenance window.
     """
 
     what: str
@@ -40,6 +41,7 @@ class Blocked:
     alarm: bool = False
     read_again: bool = False
     needs_user: bool = False
+    awaits_window: bool = False
 
     def __str__(self) -> str:
         return f"{self.what} is held back: {self.because}"

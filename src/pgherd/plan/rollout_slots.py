@@ -9,6 +9,7 @@ from __future__ import annotations
 from pgherd.api.windows import WindowOperation
 from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.plan import Blocked, Plan
 from pgherd.plan.steps import Apply, Impact
 from pgherd.plan.windows import held_until_window
@@ -26,6 +27,11 @@ def after_others(cluster: Cluster, subject: str) -> Blocked | None:
     """Block an action that must wait for a rollout slot; None if it may start."""
     reason = cluster.observed.rollout_wait_reason
     return Blocked(subject, reason) if reason else None
+
+
+def holds_rollout(plan: Plan) -> bool:
+    """True if a new pod template, a restart or a pooler's update is held back."""
+    return any(one.concern in UNASKED or item.what == NEW_TEMPLATE for one in plan.sections for item in one.blocked)
 
 
 def needs_rollout_slot(plan: Plan) -> bool:

@@ -40,7 +40,7 @@ def until_window(cluster: Cluster, subject: str) -> Blocked:
     """Block an action until the next window, with a message that stays constant until then."""
     opening = next_opening(windows(cluster.context), cluster.now)
     because = f"the next maintenance window opens on {opening:%a %Y-%m-%d at %H:%M} UTC"
-    return Blocked(subject, because, seconds=max(1.0, (opening - cluster.now).total_seconds()))
+    return Blocked(subject, because, seconds=max(1.0, (opening - cluster.now).total_seconds()), awaits_window=True)
 
 
 def has_windows(cluster: Cluster) -> bool:

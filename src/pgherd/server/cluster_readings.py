@@ -50,7 +50,12 @@ Their counters start at zero, because ``increase()`` misses the first value of a
 """
 _STATES = {"True": 1, "False": 0}
 _GOOD_IF_FALSE = (ConditionType.DEGRADED, ConditionType.PAUSED)
-_ABOUT_PROGRESS = (ConditionType.PROGRESSING, ConditionType.RECONCILING, ConditionType.STALLED)
+_ABOUT_PROGRESS = (
+    ConditionType.PROGRESSING,
+    ConditionType.RECONCILING,
+    ConditionType.STALLED,
+    ConditionType.ROLLED_OUT,
+)
 
 
 @dataclass(frozen=True, slots=True)

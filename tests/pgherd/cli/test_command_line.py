@@ -37,6 +37,7 @@ COMMANDS += [
     "scale",
     "hibernate",
     "wake",
+    "wait",
     "backup",
     "history",
     "why",
@@ -129,7 +130,7 @@ def test_an_error_is_one_message_and_a_code(
 
 def test_a_usage_error_exits_with_code_2(tmp_path: Path) -> None:
     done = subprocess.run([sys.executable, "-m", "pgherd.cli", "gett"], capture_output=True, text=True, check=False)
-    assert done.returncode == 2
+    assert done.returncode == 64
     assert "gett" in done.stderr
     assert isinstance(app, typer.Typer)
 
@@ -171,7 +172,7 @@ def test_psql_refuses_unknown_options(tmp_path: Path) -> None:
 def test_a_member_is_named_once(words: str, said: str) -> None:
     """All commands about members accept it as an argument or as an option."""
     result = CliRunner().invoke(app, words.split())
-    assert result.exit_code == 2
+    assert result.exit_code == 64
     assert said in result.output
 
 
@@ -188,7 +189,13 @@ def test_a_member_is_named_once(words: str, said: str) -> None:
 def test_read_only_commands_change_nothing(words: str) -> None:
     """A command without a preview rejects --dry-run."""
     result = CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words.split()])
-    assert result.exit_code == 2, result.output
+    assert result.exit_code == 64, result.output
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+def test_a_usage_error_never_looks_like_pending_steps(command: str) -> None:
+    words = ["--no-such-option", command] if command == "psql" else [command, "--no-such-option"]  # psql gets it
+    assert CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words]).exit_code == 64
 
 
 def test_copy_gets_the_input_or_is_refused(tmp_path):

@@ -52,7 +52,7 @@ async def test_the_only_cluster_needs_no_name(server: Server) -> None:
     assert (await server.pgherd("status")).out.startswith("postgresql default/acid-a\n")
     await create("acid-b")
     ambiguous = await server.pgherd("status")
-    assert ambiguous.code == 2
+    assert ambiguous.code == 64
     assert "acid-a, acid-b" in ambiguous.err
 
 

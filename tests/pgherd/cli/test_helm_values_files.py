@@ -214,5 +214,5 @@ def test_a_private_tag_names_no_release(tmp_path: Path, capsys: pytest.CaptureFi
 def test_a_second_file_is_not_dropped(tmp_path: Path) -> None:
     (file := tmp_path / "old.yaml").write_text(VALUES)
     result = CliRunner().invoke(app, ["helm-values", "-f", str(file), "-f", str(file)])
-    assert result.exit_code == 2
+    assert result.exit_code == 64
     assert "takes one file" in result.output

@@ -66,7 +66,7 @@ async def test_run_takes_every_flag_in_every_notation() -> None:
     ended = await pgherd("run", *words, "-kubeqps=7", "-kubeburst", "9", environment=dict(os.environ))
     assert (ended.code, "/does/not/exist: no such file" in ended.err) == (1, True), ended.err
     ended = await pgherd("run", "-alsologtostderr", environment=dict(os.environ))
-    assert ended.code == 2
+    assert ended.code == 64
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,6 @@ COVER_A_REFUSAL = {"Forbidden", "UnknownSettings", "KubernetesError"}
 HARMLESS = {
     "client/author.py": "it records the local user's name instead, and nothing depends on it",
     "client/views/preview.py:_children": "it lists the namespace instead, and reads other Secrets by name",
-    "client/views/preview.py:_others_first": "it takes the operator's reason from the status",
     "client/views/cluster_checks.py": "the result of the check says so",
     "client/cluster_pair.py:password_warnings": "its warning says that the passwords were not compared",
     "client/recovery/archive_pod.py": "it only cleans up",

@@ -49,6 +49,7 @@ def told(status: Mapping[str, Any]) -> dict[str, str]:
 
 
 HEALTHY = {
+    "RolledOut": "True AsWanted",
     "Ready": "True PrimaryUp: acid-demo-0 accepts writes",
     "Progressing": "False AsWanted",
     "Degraded": "False AsWanted",

@@ -25,6 +25,22 @@ def test_changes() -> None:
         make_mistakes(reader)
 
 
+def test_scripts() -> None:
+    with reading("scripts.md") as reader:
+        for name in ("acid-ledger", "acid-wiki", "acid-shop"):
+            reader.turn_to(name, **PLAIN)
+            reader.write(f"clusters/{name}.yaml", reader.manifest())
+        reader.shell("pgherd apply -f clusters/ --wait")
+        reader.run("max_connections=150", wait=False)
+        assert reader.sql("SHOW max_connections") == "150"
+        reader.reach("sh roll.sh")
+        reader.run("sh roll.sh", wait=False, status=1)
+        for name in ("acid-ledger", "acid-wiki", "acid-shop"):
+            assert reader.sql("SHOW work_mem", name) == "16MB"
+            assert ("dockerImage" in reader.cluster(name).resource["spec"]) == (name == "acid-wiki")
+        reader.run("is rolled out", wait=False)
+
+
 def test_history() -> None:
     with reading("history.md") as reader:
         reader.turn_to("acid-shop", **PLAIN, numberOfInstances=2)

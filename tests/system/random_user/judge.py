@@ -56,7 +56,11 @@ def verdict(team: Team, subject: str) -> str:
         waited = time.monotonic() - begin
         said = _complaints_of(team)
         # Progress only announces a repair.
-        named = [one for one in said if re.search(subject, one) and not one.startswith(("Progressing", "Reconciling"))]
+        named = [
+            one
+            for one in said
+            if re.search(subject, one) and not one.startswith(("Progressing", "Reconciling", "RolledOut"))
+        ]
         if named:
             return f"named after {waited:.0f} s: {named[0]}"
         if not (fault := team.auditor.find_fault()):

@@ -1,4 +1,4 @@
-"""Commands that create a cluster, or change single fields of its manifest."""
+"""Commands that create a cluster, change single fields of its manifest, or wait for a change."""
 
 from __future__ import annotations
 
@@ -6,8 +6,22 @@ from typing import Annotated, Any
 
 import typer
 
-from pgherd.cli.arguments import DryRun, Name, Yes, invocation_of
+from pgherd.cli.arguments import (
+    TIMEOUT,
+    DryRun,
+    Everywhere,
+    Labels,
+    Name,
+    Names,
+    Output,
+    Timeout,
+    Wait,
+    Yes,
+    invocation_of,
+    selection_of,
+)
 from pgherd.cli.invocation import run
+from pgherd.cli.output import Format
 
 
 def create(  # noqa: PLR0913 - the parameters of a command are its options
@@ -47,45 +61,103 @@ def create(  # noqa: PLR0913 - the parameters of a command are its options
         run(create_.create(invocation, name, choices, yes=yes))
 
 
-def set_fields(
+def set_fields(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
     assignments: Annotated[
-        list[str],
+        list[str] | None,
         typer.Argument(metavar="FIELD=VALUE...", help="For example volume.size=10Gi. FIELD- removes a field."),
-    ],
+    ] = None,
+    labels: Labels = "",
+    everywhere: Everywhere = False,
     yes: Yes = False,
     dry_run: DryRun = False,
+    wait: Wait = False,
+    timeout: Timeout = TIMEOUT,
 ) -> None:
-    """Change fields of a cluster: pgherd set NAME postgresql.parameters.work_mem=64MB."""
+    """Change fields of a cluster: pgherd set NAME postgresql.parameters.work_mem=64MB.
+
+    With -l or -A, omit the name. The clusters then change by rollout group, and each must succeed before the next.
+    """
     from pgherd.client.manifests.assignments import patch_of
 
+    if labels or everywhere:
+        from pgherd.cli.changes import set_fleet
+        from pgherd.cli.changes.set_fields import ChangeOptions
+
+        selection, patch = selection_of(None, everywhere, labels), patch_of([name, *(assignments or ())])
+        run(set_fleet.change(invocation_of(context), selection, patch, ChangeOptions(yes, dry_run), timeout))
+        return
+    if not assignments:
+        raise typer.BadParameter("give a name and at least one FIELD=VALUE")
     change(context, name, patch_of(assignments), yes=yes, dry_run=dry_run)
+    if wait and not dry_run:
+        wait_for(context, [name], timeout=timeout)
 
 
-def scale(
+def scale(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
     members: Annotated[int, typer.Argument(min=0, metavar="MEMBERS", help="Desired number of members.")],
     yes: Yes = False,
     dry_run: DryRun = False,
+    wait: Wait = False,
+    timeout: Timeout = TIMEOUT,
 ) -> None:
     """Change the number of members."""
     change(context, name, {"spec": {"numberOfInstances": members}}, yes=yes, dry_run=dry_run)
+    if wait and not dry_run:
+        wait_for(context, [name], timeout=timeout)
 
 
-def hibernate(context: typer.Context, name: Name, yes: Yes = False, dry_run: DryRun = False) -> None:
+def hibernate(
+    context: typer.Context,
+    name: Name,
+    yes: Yes = False,
+    dry_run: DryRun = False,
+    wait: Wait = False,
+    timeout: Timeout = TIMEOUT,
+) -> None:
     """Stop all pods of a cluster. Volumes, Secrets and the archive are kept."""
     from pgherd.cli.changes import set_fields as set_fields_
 
     run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=True))
+    if wait and not dry_run:
+        wait_for(context, [name], timeout=timeout)
 
 
-def wake(context: typer.Context, name: Name, yes: Yes = False, dry_run: DryRun = False) -> None:
+def wake(
+    context: typer.Context,
+    name: Name,
+    yes: Yes = False,
+    dry_run: DryRun = False,
+    wait: Wait = False,
+    timeout: Timeout = TIMEOUT,
+) -> None:
     """Start a hibernated cluster."""
     from pgherd.cli.changes import set_fields as set_fields_
 
     run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=False))
+    if wait and not dry_run:
+        wait_for(context, [name], timeout=timeout)
+
+
+def wait_for(
+    context: typer.Context,
+    names: Names = None,
+    everywhere: Everywhere = False,
+    labels: Labels = "",
+    timeout: Timeout = TIMEOUT,
+    output: Output = Format.TABLE,
+) -> None:
+    """Wait until all changes of clusters are in effect, and the clusters are healthy.
+
+    The exit code is 1 as soon as a change has failed or is held back, for example until a maintenance window.
+    """
+    from pgherd.cli.changes import wait
+
+    selection = selection_of(names, everywhere, labels)
+    run(wait.wait(invocation_of(context), selection, wait.WaitOptions(timeout, output)))
 
 
 def change(context: typer.Context, name: str, patch: dict[str, Any], *, yes: bool, dry_run: bool) -> None:
@@ -99,5 +171,6 @@ def add_to(app: typer.Typer) -> None:
     """Register the commands."""
     app.command()(create)
     app.command("set")(set_fields)
+    app.command("wait")(wait_for)
     for command in (scale, hibernate, wake):
         app.command()(command)

@@ -9,15 +9,23 @@ import typer
 
 from pgherd.cli.arguments import (
     THE_ONLY_ONE,
+    TIMEOUT,
+    Everywhere,
+    Labels,
     MemberOption,
     Name,
+    Names,
     OptionalName,
     Output,
+    Timeout,
+    Wait,
     Yes,
     invocation_of,
     one_member,
     only_cluster,
+    selection_of,
 )
+from pgherd.cli.commands.changes import wait_for
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 
@@ -28,16 +36,15 @@ Now = Annotated[bool, typer.Option("--now", help="Ignore maintenance windows for
 
 def get(
     context: typer.Context,
-    names: Annotated[list[str] | None, typer.Argument(help="Cluster names. Default: all.")] = None,
+    names: Names = None,
     output: Output = Format.TABLE,
-    everywhere: Annotated[
-        bool, typer.Option("--all-namespaces", "-A", help="List clusters in all namespaces.")
-    ] = False,
+    everywhere: Everywhere = False,
+    labels: Labels = "",
 ) -> None:
     """List clusters."""
     from pgherd.cli.inspection import get as get_
 
-    run(get_.show(invocation_of(context), names or [], everywhere, output))
+    run(get_.show(invocation_of(context), selection_of(names, everywhere, labels), output))
 
 
 def status(context: typer.Context, name: OptionalName = THE_ONLY_ONE, output: Output = Format.TABLE) -> None:
@@ -72,11 +79,15 @@ def run_now(
     name: Name,
     yes: Yes = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Preview the steps and change nothing.")] = False,
+    wait: Wait = False,
+    timeout: Timeout = TIMEOUT,
 ) -> None:
     """Run pending changes now, without waiting for a maintenance window or for approval."""
     from pgherd.cli.changes import now as now_
 
     run(now_.run_pending(invocation_of(context), name, yes=yes, dry_run=dry_run))
+    if wait and not dry_run:
+        wait_for(context, [name], timeout=timeout)
 
 
 def delete(

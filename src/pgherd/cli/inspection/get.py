@@ -12,17 +12,16 @@ from typing import Any
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
+from pgherd.cli.selection import ClusterSelection
 from pgherd.client.objects import Object, age, at_path, conditions_of
 from pgherd.client.recovery.expiry import describe_clone
-from pgherd.client.session import ReadingSession
-from pgherd.client.views.overview import describe_deletion, find
+from pgherd.client.views.overview import describe_deletion
 from pgherd.columns import POSTGRESQL_COLUMNS
 from pgherd.conditions.details import details_of
 from pgherd.conditions.names import Reason
 from pgherd.conditions.problems import problems
 from pgherd.facts.rollout_slots import skip_advice
-from pgherd.kube.reader import Selection
-from pgherd.kube.resources import POSTGRESQLS
+from pgjobs.keys import ROLLOUT_GROUP
 
 STATUS = ".status.PostgresClusterStatus"
 WIDE_ONLY = ("TEAM", "CPU-REQUEST", "MEMORY-REQUEST", "PRIMARY", "RUNNING-VERSION")
@@ -31,17 +30,18 @@ OPTIONAL = ("VOLUME", "AGE", "VERSION", "READY", "PODS", "READY-MEMBERS")
 _CONDITION = re.compile(r'\.status\.conditions\[\?\(@\.type=="(\w+)"\)\]\.status')
 
 
-async def show(invocation: Invocation, names: list[str], everywhere: bool, form: Format) -> None:
-    """Print the named clusters of a namespace, or all."""
+async def show(invocation: Invocation, selection: ClusterSelection, form: Format) -> None:
+    """Print the selected clusters."""
+    everywhere = selection.everywhere
     async with invocation.reading() as session:
-        clusters = await _find(session, names, everywhere)
+        clusters = await selection.read(session)
         if form.for_programs:
             plain = [_without_managers(cluster) for cluster in clusters]
-            single = len(names) == 1
+            single = len(selection.names) == 1
             output.data(plain[0] if single else {"apiVersion": "v1", "kind": "List", "items": plain}, form)
             return
         if not clusters:
-            output.note(f"no clusters {'anywhere' if everywhere else f'in namespace {session.namespace}'}")
+            output.note(selection.describe_absence(session))
             return
         headers = [
             *(["NAMESPACE"] if everywhere else []),
@@ -49,7 +49,11 @@ async def show(invocation: Invocation, names: list[str], everywhere: bool, form:
             *(column.upper() for column, _, _ in POSTGRESQL_COLUMNS),
         ]
         headers += ["MESSAGE"] if form is Format.WIDE else []
-        _table(headers, [_row(obj, everywhere, form) for obj in clusters], form)
+        rows = [_row(obj, everywhere, form) for obj in clusters]
+        if any(groups := [(obj["metadata"].get("labels") or {}).get(ROLLOUT_GROUP) for obj in clusters]):
+            headers.append("ROLLOUT-GROUP")
+            rows = [[*row, group or "last"] for row, group in zip(rows, groups, strict=True)]
+        _table(headers, rows, form)
         for reason, count in _waiting(clusters).items():
             output.note(f"{count} waiting: {reason}", style="yellow")
         if names := [_subject(cluster, everywhere) for cluster in clusters if _has_no_backups(cluster)]:
@@ -104,13 +108,6 @@ def _waiting(clusters: list[dict[str, Any]]) -> Counter[str]:
     return reasons
 
 
-async def _find(session: ReadingSession, names: list[str], everywhere: bool) -> list[dict[str, Any]]:
-    if names:
-        return [await find(session, name) for name in names]
-    objects = await session.kube.list(POSTGRESQLS.whole(), Selection("" if everywhere else session.namespace))
-    return sorted(objects, key=lambda cluster: (cluster["metadata"]["namespace"], cluster["metadata"]["name"]))
-
-
 def _row(obj: Object, everywhere: bool, form: Format) -> list[object]:
     metadata = obj["metadata"]
     cells = [*([metadata["namespace"]] if everywhere else []), metadata["name"]]
@@ -123,9 +120,11 @@ def _row(obj: Object, everywhere: bool, form: Format) -> list[object]:
 
 
 def _message(conditions: Mapping[str, Object]) -> str:
-    """Name each problem, and why a cluster without one is not ready."""
+    """Name each problem, why a cluster without one is not ready, and what holds a change back."""
     ready = conditions.get("Ready", {})
     shown = [*([ready] if ready.get("status") != "True" else []), *problems(conditions.values())]
+    if (rollout := conditions.get("RolledOut", {})).get("reason") == Reason.BLOCKED:
+        shown.append(rollout)
     return "; ".join(dict.fromkeys(one["message"] for one in shown if one.get("message")))
 
 

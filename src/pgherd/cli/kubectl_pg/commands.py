@@ -9,7 +9,7 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli.arguments import Yes, invocation_of
+from pgherd.cli.arguments import Yes, invocation_of, selection_of
 from pgherd.cli.completion import cluster_names
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
@@ -62,7 +62,7 @@ def list_clusters(context: typer.Context, everywhere: Everywhere = False) -> Non
     """List clusters."""
     from pgherd.cli.inspection import get
 
-    run(get.show(invocation_of(context), [], everywhere, Format.TABLE))
+    run(get.show(invocation_of(context), selection_of(None, everywhere), Format.TABLE))
 
 
 def scale(

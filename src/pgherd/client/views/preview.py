@@ -37,7 +37,6 @@ from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import NOT_ASKED, Observed
-from pgherd.facts.rollout_slots import rollout_slots
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.durations import Durations
 from pgherd.forecast.forecast import Forecast, forecast
@@ -152,7 +151,10 @@ async def preview_cluster(
         if await fill_followers(outside, caches, observed, config) or has_source or has_partner:
             observed = await observer.observe(key, resource, config)
         if not scenario.now and _waits_for_others(resource):
-            observed = replace(observed, rollout_wait_reason=await _others_first(session, resource, config, now))
+            observed = replace(
+                observed,
+                rollout_wait_reason=details_of(read_status(resource)["conditions"], "Progressing").rollout_wait,
+            )
         if (operation := scenario.operation) is not None:
             operations = {**observed.children.get(POSTGRES_OPERATIONS.kind, {}), operation.metadata.name: operation}
             observed = replace(observed, children={**observed.children, POSTGRES_OPERATIONS.kind: operations})
@@ -251,22 +253,9 @@ def _at_once(
 
 
 def _waits_for_others(resource: PostgresqlResource) -> bool:
-    """True if the status says so and the manifest is unchanged. Only then must other clusters be listed."""
+    """True if the status says so and the manifest is unchanged."""
     conditions = read_status(resource).get("conditions") or ()
     return not resource.is_changing and any(condition.get("reason") == Reason.OTHERS_FIRST for condition in conditions)
-
-
-async def _others_first(
-    session: Session, resource: PostgresqlResource, config: OperatorConfiguration, now: datetime
-) -> str:
-    """The reason why this cluster waits for a rollout slot. Without the other clusters, the status has it."""
-    if not config.max_updating_clusters:
-        return ""
-    try:
-        resources = await session.kube.list(POSTGRESQLS)
-    except Forbidden:
-        return details_of(read_status(resource)["conditions"], "Progressing").rollout_wait
-    return rollout_slots(resources, now).before(resource.key, config.max_updating_clusters)
 
 
 def _secrets_not_known(planned: PlannedPass) -> Iterator[str]:

@@ -45,7 +45,7 @@ from pgherd.plan.status.data_loss import GONE, data_volumes, describe_loss, desc
 from pgherd.plan.status.evidence import proved
 from pgherd.plan.status.facts import NOT_CREATED, StatusFacts
 from pgherd.plan.status.failures import member_failures, pod_failures
-from pgherd.plan.status.health import Conditions, reconciling, stalled
+from pgherd.plan.status.health import Conditions, reconciling, rolled_out, stalled
 from pgherd.plan.status.in_sync import in_sync_conditions
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.status.last_change import LAST_CHANGE, last_change, with_edited_fields
@@ -129,7 +129,8 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         verdicts += tuple(in_sync_conditions(facts))
     verdicts = tuple(proved(verdicts, facts, datetime.fromisoformat(now)))
     change = last_change(facts, now, is_rolled_out=is_rolled_out)
-    written = (_condition(verdict, facts, now) for verdict in (*verdicts, work, problem) if verdict)
+    progress = (work, problem, rolled_out(facts, conditions, work))
+    written = (_condition(verdict, facts, now) for verdict in (*verdicts, *progress) if verdict)
     return {
         "PostgresClusterStatus": str(summary),
         "observedGeneration": facts.generation,

@@ -1,6 +1,7 @@
-"""Derives ``Reconciling`` and ``Stalled``, the conditions by which Helm, Flux and Argo CD judge a cluster.
+"""Derives ``Reconciling`` and ``Stalled``, the conditions by which Helm, Flux and Argo CD judge a cluster, and
+``RolledOut``, for which scripts wait.
 
-Invariant: at most one of them is true, and a healthy cluster has neither. Tools give up or roll back as soon as
+Invariant: the first two are never both true, and a healthy cluster has neither. Tools give up or roll back as soon as
 ``Stalled`` is true, so a problem that may pass is ``Unknown`` until it has lasted. That time starts again with each
 generation of the manifest, so a correction is not judged by the failure that it corrects.
 """
@@ -14,6 +15,7 @@ from datetime import datetime, timedelta
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.facts.instances import Instance
 from pgherd.facts.verdicts import Outcome, Scope
+from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.plan import Blocked, DerivedCondition, describe_blocked
 from pgherd.plan.status.facts import StatusFacts
 
@@ -45,11 +47,15 @@ def awaited(facts: StatusFacts) -> tuple[Blocked, ...]:
     # A restart can fail after its generation was reported as rolled out.
     has_failed = facts.context is not None and facts.context.failed_change is not None
     if not facts.pending and not has_failed:
-        return ()
-    planned = (item for one in facts.plan.sections if one.concern not in _NOT_AWAITED for item in one.blocked)
+        # The operator's configuration changes the pod template without a new generation.
+        return tuple(item for item in _delays(facts) if item.what == NEW_TEMPLATE and item.alarm)
     refused = facts.verdicts.select(Scope.SETTING, Outcome.REFUSED)
     values = dict.fromkeys(Blocked("a setting", str(one.fault)) for one in refused if one.delays_rollout)
-    return (*planned, *values)
+    return (*_delays(facts), *values)
+
+
+def _delays(facts: StatusFacts) -> tuple[Blocked, ...]:
+    return tuple(item for one in facts.plan.sections if one.concern not in _NOT_AWAITED for item in one.blocked)
 
 
 def stalled(facts: StatusFacts, conditions: Conditions, now: str) -> DerivedCondition | None:
@@ -86,6 +92,27 @@ def reconciling(facts: StatusFacts, conditions: Conditions, *, is_working: bool)
         return DerivedCondition(kind, True, Reason.UPDATING if facts.created else Reason.CREATING, message)
     message = problem.message if problem else _symptoms(facts, conditions)
     return DerivedCondition(kind, True, Reason.RECOVERING, message) if message else None
+
+
+def rolled_out(facts: StatusFacts, conditions: Conditions, work: DerivedCondition | None) -> DerivedCondition:
+    """Return ``RolledOut``. ``work`` is ``Reconciling``.
+
+    Unlike that, it also covers changes of the operator's configuration that have not begun.
+    """
+    kind, problem = ConditionType.ROLLED_OUT, conditions.get(ConditionType.STALLED)
+    if problem is not None and problem.status:
+        is_held = problem.reason in (Reason.BLOCKED, Reason.REFUSED)
+        return DerivedCondition(kind, False, Reason.BLOCKED if is_held else Reason.FAILING, problem.message)
+    delays = tuple(dict.fromkeys((*awaited(facts), *_delays(facts))))
+    if held := [item for item in delays if item.needs_user or item.awaits_window]:
+        return DerivedCondition(kind, False, Reason.BLOCKED, describe_blocked(held))
+    if work is not None or delays:
+        return DerivedCondition(kind, False, Reason.UPDATING, work.message if work else describe_blocked(delays))
+    if facts.plan.effects:
+        return DerivedCondition(kind, False, Reason.UPDATING, conditions[ConditionType.PROGRESSING].message)
+    if facts.desired != 0 and conditions[ConditionType.DEGRADED].status is None:
+        return DerivedCondition(kind, None, Reason.UNKNOWN, "the health of the members is unknown")
+    return DerivedCondition(kind, True, Reason.AS_WANTED)
 
 
 def _problem(facts: StatusFacts, conditions: Conditions, *, was_failing: bool) -> _Problem | None:

@@ -60,7 +60,7 @@ async def test_the_columns_are_those_of_the_definition(server: Server) -> None:
     assert "there is acid-minimal-cluster in this namespace" in missing.err
     assert (await server.pgherd("get", "none")).err == missing.err
     elsewhere = await server.pgherd("-n", "nowhere", "status", "default/acid-minimal-cluster")
-    assert (elsewhere.code, "namespace default conflicts" in elsewhere.err) == (2, True)
+    assert (elsewhere.code, "namespace default conflicts" in elsewhere.err) == (64, True)
     with_namespace = await server.pgherd("status", "default/acid-minimal-cluster")
     assert with_namespace.out.startswith("postgresql default/acid-minimal-cluster\n")
 

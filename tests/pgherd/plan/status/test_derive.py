@@ -93,6 +93,7 @@ def test_a_member_that_becomes_unhealthy_is_not_an_update() -> None:
     assert conditions(LEADER, CRASHING) == HEALTHY | {
         "Degraded": f"True MembersUnhealthy: acid-demo-1 is not healthy ({trouble})",
         "ReplicaService": ANY,
+        "RolledOut": f"False Updating: acid-demo-1 is not healthy ({trouble})",
         "Reconciling": f"True Recovering: acid-demo-1 is not healthy ({trouble})",
         "Stalled": f"Unknown Failing: acid-demo-1 is not healthy ({trouble})",
     }
@@ -140,6 +141,7 @@ def test_an_unusable_manifest_reports_nothing_about_its_members() -> None:
     status = derive_status(broken(), NOW)
     assert status["PostgresClusterStatus"] == "UpdateFailed"
     assert told(status) == {kind: text for kind, text in HEALTHY.items() if kind != "ReplicaService"} | {
+        "RolledOut": "False Failing: spec.volume.size: is no quantity (is 5Gb)",
         "ConfigurationValid": "False Invalid: spec.volume.size: is no quantity (is 5Gb)",
         "Progressing": "False Invalid: nothing is changed until the manifest can be used",
         "Stalled": "True Invalid: spec.volume.size: is no quantity (is 5Gb)",
@@ -219,7 +221,7 @@ def test_transition_times_change_only_with_the_status_of_a_condition() -> None:
     unhealthy = derive_status(account([LEADER, CRASHING], previous=first), NOW)
     times = {one["type"]: one["lastTransitionTime"] for one in unhealthy["conditions"]}
     assert times == dict.fromkeys(HEALTHY, THEN) | dict.fromkeys(
-        ("Degraded", "ReplicaService", "Reconciling", "Stalled"), NOW
+        ("Degraded", "ReplicaService", "Reconciling", "Stalled", "RolledOut"), NOW
     )
 
 

@@ -255,3 +255,28 @@ def test_a_failure_ends_if_the_new_cluster_is_to_have_no_members() -> None:
     life = Life()
     life.see(CRASHING, spec={"numberOfInstances": 0})
     assert life.see(spec={"numberOfInstances": 0}) == HEALTHY
+
+
+def test_a_failed_change_of_the_operators_configuration_is_stalled(life: Life) -> None:
+    refused = Blocked("the new pod template", "the image failed the check", alarm=True, needs_user=True)
+    assert life.hold("template check", refused) == "SyncFailed Stalled Degraded"
+    assert told(life.status)["RolledOut"] == f"False Blocked: {refused}"
+    assert life.see(LEADER, REPLICA) == HEALTHY
+
+
+@pytest.mark.parametrize("generation", [1, 2], ids=["configuration", "manifest"])
+@pytest.mark.parametrize(
+    ("concern", "blocked", "verdict"),
+    [
+        ("rolling update", Blocked("a restart", "Sunday", seconds=9e4, awaits_window=True), "False Blocked"),
+        ("volumes", Blocked("shrink the volume", "volumes only grow", needs_user=True), "False Blocked"),
+        ("rolling update", Blocked("a restart", "other clusters go first"), "False Updating"),
+        ("grants", Blocked("grant on orders", "it does not exist", needs_user=True), "True AsWanted"),
+    ],
+)
+def test_rolled_out_tells_at_once_whether_waiting_helps(
+    life: Life, generation: int, concern: str, blocked: Blocked, verdict: str
+) -> None:
+    life.generation = generation
+    life.hold(concern, blocked)
+    assert told(life.status)["RolledOut"].partition(":")[0] == verdict

@@ -24,6 +24,7 @@ from tests.pgherd.plan.worlds import (
 def test_unknown_is_not_healthy_and_not_unhealthy() -> None:
     """Patroni's label on a ready pod still identifies the leader."""
     assert conditions(LEADER, REPLICA, patroni="no route to host") == HEALTHY | {
+        "RolledOut": "Unknown Unknown: the health of the members is unknown",
         "Degraded": "Unknown Unknown: the state of the members is unknown (no route to host)",
         "Paused": "Unknown Unknown: Patroni is unreachable",
         "ReplicaService": "Unknown Unknown: Patroni is unreachable",

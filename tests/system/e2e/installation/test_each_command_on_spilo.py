@@ -32,6 +32,7 @@ WORKING = {
     "apply -f {folder}/manifest.yaml --yes": "",
     "set {name} postgresql.parameters.work_mem=8MB --yes": "",
     "now {name} --yes": "",
+    "wait {name}": "is rolled out",
     "psql {name} -c 'CREATE TABLE orders AS SELECT 42 AS id'": "SELECT 1",
     "password {name}": "",
     "connect {name} -U postgres -d shop --print host": "",

@@ -11,9 +11,10 @@ from collections.abc import Iterator
 import pytest
 
 from pgherd.facts.records.template_check import SKIP
-from pgjobs.keys import CHECK_OVERRIDE, ROLLOUT_SLOT
+from pgjobs.keys import CHECK_OVERRIDE, ROLLOUT_GROUP, ROLLOUT_SLOT
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually, platform
+from tests.system.e2e.commands import done, pgherd
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.xdist_group("e2e-fleet")]
 
@@ -72,3 +73,35 @@ def test_a_configuration_rolls_out_through_the_fleet(place: Platform) -> None:
     for cluster in clusters:
         cluster.wait_settled(members=1)
     assert sorted(steps(place)[done:]) == sorted(NAMES)
+
+
+@pytest.mark.parametrize("at_once", [0, 1])
+def test_a_later_group_waits_for_the_canary(at_once: int) -> None:
+    with platform({"max_updating_clusters": at_once}) as place:
+        place.operator.start()
+        names = ("acid-a-last", "acid-b-second", "acid-c-canary")
+        last, second, canary = (Cluster(place.api, name).create(numberOfInstances=1) for name in names)
+        for cluster, group in ((canary, "2"), (second, "10")):
+            place.api.merge(cluster.path, {"metadata": {"labels": {ROLLOUT_GROUP: group}}})
+        done(place, "wait")
+        path = f"{place.api.root('acid.zalan.do/v1')}/operatorconfigurations/operator"
+        image, before = place.api.get(path)["configuration"]["docker_image"], [last.uids(), second.uids()]
+
+        place.settings(docker_image="missing.invalid/has-it:1")
+        eventually(lambda: canary.condition("Stalled").get("status") == "True", "the canary's check fails")
+        place.operator.kill()
+        place.operator.start()
+        place.free_lease()
+        eventually(place.leads, "another operator leads")
+        ended = pgherd(place, "wait", "-o", "json")
+        states = [one["state"] for one in json.loads(ended.stdout)]
+        assert (ended.returncode, states) == (1, ["InProgress", "InProgress", "HeldBack"])
+        assert "missing.invalid" in done(place, "get", canary.name, "-o", "wide")
+        assert "acid-c-canary of rollout group 2 must finish" in done(place, "plan", last.name)
+        assert pgherd(place, "wait", last.name, "--timeout", "0").returncode == 124
+        assert [last.uids(), second.uids()] == before
+
+        place.settings(docker_image=image, enable_shm_volume=False)
+        eventually(lambda: len(steps(place)) == len(names), "each is recreated")
+        done(place, "wait")
+        assert steps(place) == list(reversed(names))

@@ -1,0 +1,78 @@
+"""``pgherd wait`` and ``--wait``: wait until the changes of clusters are in effect, or cannot take effect."""
+
+from __future__ import annotations
+
+import textwrap
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import msgspec
+
+from pgherd.cli import output
+from pgherd.cli.invocation import Invocation
+from pgherd.cli.output import Format
+from pgherd.cli.selection import ClusterSelection
+from pgherd.client.session import ReadingSession
+from pgherd.client.views.rollouts import Rollout, RolloutState, rollout_of
+from pgherd.client.waiting import attempts
+from pgherd.errors import Overloaded, PgherdError, TimedOut, Unreachable
+
+PAUSE = 0.5
+PATIENCE = 5.0
+"""Seconds for which an obstacle must last. A cure outside the manifest, such as a new Secret, needs one more pass."""
+PROGRESS_WIDTH = 200
+
+
+@dataclass(frozen=True)
+class WaitOptions:
+    """``timeout`` is in seconds. With 0, the clusters are read once."""
+
+    timeout: float
+    form: Format = Format.TABLE
+
+
+async def wait(invocation: Invocation, selection: ClusterSelection, options: WaitOptions) -> None:
+    """Print the result. Raises PgherdError for a failure, and TimedOut if the clusters may still succeed."""
+    async with invocation.reading() as session:
+        rollouts = await _follow(session, selection, options.timeout)
+    if options.form.for_programs:
+        output.data(msgspec.to_builtins(rollouts), options.form)
+    else:
+        for done in (one for one in rollouts if one.state is RolloutState.DONE):
+            output.say(f"{done.subject} is rolled out")
+    if failed := [one for one in rollouts if one.needs_user]:
+        raise PgherdError(_describe(failed))
+    if unfinished := [one for one in rollouts if one.state is not RolloutState.DONE]:
+        raise TimedOut(f"not rolled out after {options.timeout:g} s; the operator goes on\n{_describe(unfinished)}")
+
+
+async def _follow(session: ReadingSession, selection: ClusterSelection, timeout: float) -> list[Rollout]:
+    """Read the clusters until all are done, one has needed the user for :data:`PATIENCE`, or the time is over."""
+    rollouts: list[Rollout] = []
+    failing_since: dict[str, float] = {}
+    outage: PgherdError | None = None
+    async for _ in attempts(timeout, PAUSE):
+        try:
+            clusters = await selection.require(session)
+        except (Unreachable, Overloaded) as error:
+            if not rollouts:
+                raise
+            outage = error
+            continue
+        earlier, now, outage = set(rollouts), time.monotonic(), None
+        rollouts = [rollout_of(cluster) for cluster in clusters]
+        failing_since = {one.subject: failing_since.get(one.subject, now) for one in rollouts if one.needs_user}
+        is_done = all(one.state is RolloutState.DONE for one in rollouts)
+        if is_done or any(now - since >= PATIENCE for since in failing_since.values()):
+            break
+        for one in rollouts:
+            if one.state is RolloutState.IN_PROGRESS and one not in earlier:
+                output.note(f"  {one.subject}: {textwrap.shorten(one.message, PROGRESS_WIDTH, placeholder=' …')}")
+    if outage is not None:
+        raise outage
+    return rollouts
+
+
+def _describe(rollouts: Sequence[Rollout]) -> str:
+    return "\n".join(f"{one.subject}: {one.message}" for one in rollouts)
