@@ -46,10 +46,13 @@ class ApplyOptions:
     now: bool = False
 
 
-async def apply(invocation: Invocation, files: list[str], options: ApplyOptions) -> None:
-    """Validate and apply the files in order, but Namespaces first. A directory stands for all manifests in it."""
+async def apply(invocation: Invocation, files: list[str], options: ApplyOptions) -> list[str]:
+    """Validate and apply the files in order, but Namespaces first. Returns their clusters as NAMESPACE/NAME.
+
+    A directory stands for all manifests in it.
+    """
     async with invocation.session() as session:
-        await _apply_files(session, files_of(files), options, invocation)
+        return await _apply_files(session, files_of(files), options, invocation)
 
 
 async def apply_file(session: Session, file: str, options: ApplyOptions, invocation: Invocation = Invocation()) -> None:
@@ -57,11 +60,11 @@ async def apply_file(session: Session, file: str, options: ApplyOptions, invocat
     await _apply_files(session, [file], options, invocation)
 
 
-async def _apply_files(session: Session, files: list[str], options: ApplyOptions, invocation: Invocation) -> None:
+async def _apply_files(session: Session, files: list[str], options: ApplyOptions, invocation: Invocation) -> list[str]:
     """Validate each file as late as possible, because an earlier one can change the operator's configuration."""
     with_namespaces = [file for file in files if any(one.kind == NAMESPACES.kind for one in objects(file))]
     validated = {file: await _validated(session, file, options, invocation) for file in with_namespaces}
-    absent = set()
+    absent, clusters = set(), []
     for manifest in chain.from_iterable(validated.values()):
         if manifest["kind"] == NAMESPACES.kind:
             if options.dry_run and await session.kube.find(NAMESPACES.of(manifest)) is None:
@@ -74,6 +77,9 @@ async def _apply_files(session: Session, files: list[str], options: ApplyOptions
                 say(f"{ref.resource}/{ref.name} created (dry run; unchecked, because its namespace is new)")
             elif manifest["kind"] != NAMESPACES.kind:
                 await _apply_object(session, manifest, options)
+            if manifest["kind"] == POSTGRESQLS.kind:
+                clusters.append(f"{manifest['metadata']['namespace']}/{manifest['metadata']['name']}")
+    return clusters
 
 
 async def _validated(

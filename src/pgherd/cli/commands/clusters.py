@@ -66,12 +66,16 @@ def apply(  # noqa: PLR0913 - the parameters of a command are its options
     anyway: Annotated[bool, typer.Option("--anyway", help="Apply even if validation finds errors.")] = False,
     yes: Yes = False,
     now: Now = False,
+    wait: Wait = False,
+    timeout: Timeout = TIMEOUT,
 ) -> None:
     """Validate, preview and apply manifests."""
     from pgherd.cli.changes import apply as apply_
 
     options = apply_.ApplyOptions(force_conflicts, dry_run, anyway, yes, now)
-    run(apply_.apply(invocation_of(context), files, options))
+    applied = run(apply_.apply(invocation_of(context), files, options))
+    if wait and applied and not dry_run:
+        wait_for(context, applied, timeout=timeout)
 
 
 def run_now(
