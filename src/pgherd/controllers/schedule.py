@@ -14,6 +14,7 @@ from datetime import UTC, datetime
 
 from pgherd.api.conditions import ConditionType
 from pgherd.api.operation import Phase
+from pgherd.conditions.details import details_of
 from pgherd.controllers.report import is_transient
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
@@ -34,7 +35,8 @@ UNHEALTHY_INTERVAL = 15.0
 """Seconds between passes over an unhealthy cluster."""
 LAG = 5.0
 """Seconds between checks of ``spec.maxReplicaLag``, because a growing lag causes no event."""
-
+LOADING = 2.0
+"""Seconds between passes while the members load new parameters."""
 OPERATION = 5.0
 """Seconds between passes while an operation is pending, because a member catching up causes no event."""
 
@@ -76,6 +78,8 @@ def schedule(queue: Queue[Key], planned: PlannedPass, end: PassEnd) -> None:
         pause = LAG if pause is None else min(pause, LAG)
     if planned.context is not None and (polled := poll_interval(planned.observed, planned.context)) is not None:
         pause = polled if pause is None else min(pause, polled)
+    if _loads_parameters(end.resource):
+        pause = LOADING if pause is None else min(pause, LOADING)
     # A failing pass may repeat the same steps every time, so they do not justify an early retry.
     if may_hear_late(planned, end) or (end.changed and not end.errors):
         pause = SOON if pause is None else min(pause, SOON)
@@ -101,6 +105,12 @@ def _may_stall(resource: PostgresqlResource | None) -> bool:
     """True while a problem is timed. No event announces that it has lasted long enough to count as a failure."""
     problem = resource.condition(ConditionType.STALLED) if resource is not None else None
     return problem is not None and problem["status"] == "Unknown"
+
+
+def _loads_parameters(resource: PostgresqlResource | None) -> bool:
+    """True while ``RolledOut`` waits for Patroni's next loop, which causes no event."""
+    condition = resource.condition(ConditionType.ROLLED_OUT) if resource is not None else None
+    return condition is not None and bool(details_of([condition], ConditionType.ROLLED_OUT).loading_until)
 
 
 def _time_left(planned: PlannedPass) -> float | None:

@@ -129,7 +129,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         verdicts += tuple(in_sync_conditions(facts))
     verdicts = tuple(proved(verdicts, facts, datetime.fromisoformat(now)))
     change = last_change(facts, now, is_rolled_out=is_rolled_out)
-    progress = (work, problem, rolled_out(facts, conditions, work))
+    progress = (work, problem, rolled_out(facts, conditions, work, datetime.fromisoformat(now)))
     written = (_condition(verdict, facts, now) for verdict in (*verdicts, *progress) if verdict)
     return {
         "PostgresClusterStatus": str(summary),

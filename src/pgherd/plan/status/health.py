@@ -9,15 +9,19 @@ generation of the manifest, so a correction is not judged by the failure that it
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
+from itertools import pairwise
 
 from pgherd.api.conditions import ConditionType, Reason
+from pgherd.conditions.details import Details, details_of
 from pgherd.facts.instances import Instance
 from pgherd.facts.verdicts import Outcome, Scope
 from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.plan import Blocked, DerivedCondition, describe_blocked
 from pgherd.plan.status.facts import StatusFacts
+from pgherd.plan.steps import PatchDynamicConfiguration, Wait
+from pgjobs.values import format_time, parse_time
 
 Conditions = Mapping[ConditionType, DerivedCondition]
 
@@ -94,11 +98,36 @@ def reconciling(facts: StatusFacts, conditions: Conditions, *, is_working: bool)
     return DerivedCondition(kind, True, Reason.RECOVERING, message) if message else None
 
 
-def rolled_out(facts: StatusFacts, conditions: Conditions, work: DerivedCondition | None) -> DerivedCondition:
+def rolled_out(
+    facts: StatusFacts, conditions: Conditions, work: DerivedCondition | None, now: datetime
+) -> DerivedCondition:
     """Return ``RolledOut``. ``work`` is ``Reconciling``.
 
-    Unlike that, it also covers changes of the operator's configuration that have not begun.
+    Unlike that, it also covers changes of the operator's configuration that have not begun, and parameters that Patroni
+    has stored but not loaded.
     """
+    verdict = _rollout_verdict(facts, conditions, work)
+    if not (until := _loading_until(facts, now)):
+        return verdict
+    if verdict.status:
+        verdict = DerivedCondition(verdict.type, False, Reason.UPDATING, "the members load the new parameters")
+    return replace(verdict, details=Details(loading_until=until))
+
+
+def _loading_until(facts: StatusFacts, now: datetime) -> str:
+    """Return the end of Patroni's loop after a change of parameters, if that lies ahead. Members do not report it."""
+    for step, following in pairwise(facts.plan.steps):
+        sets_parameters = isinstance(step, PatchDynamicConfiguration) and "parameters" in (
+            step.patch.get("postgresql") or {}
+        )
+        if sets_parameters and isinstance(following, Wait) and facts.created and not facts.failures:
+            return format_time(now + timedelta(seconds=following.seconds))
+    stored = details_of(facts.previous.get("conditions") or (), ConditionType.ROLLED_OUT).loading_until
+    until = parse_time(stored)
+    return stored if until is not None and now < until else ""
+
+
+def _rollout_verdict(facts: StatusFacts, conditions: Conditions, work: DerivedCondition | None) -> DerivedCondition:
     kind, problem = ConditionType.ROLLED_OUT, conditions.get(ConditionType.STALLED)
     if problem is not None and problem.status:
         is_held = problem.reason in (Reason.BLOCKED, Reason.REFUSED)

@@ -14,6 +14,7 @@ from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.status.derive import StatusFacts, derive_status
+from pgherd.plan.steps import PatchDynamicConfiguration, Wait
 from tests.pgherd.plan.statuses import CHANGE, NOW, account, told
 from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, PREVIOUS, REPLICA, STARTING, One, decoded, make_cluster
 from tests.support.kube.argo_cd import assess
@@ -280,3 +281,14 @@ def test_rolled_out_tells_at_once_whether_waiting_helps(
     life.generation = generation
     life.hold(concern, blocked)
     assert told(life.status)["RolledOut"].partition(":")[0] == verdict
+
+
+def test_a_parameter_is_rolled_out_only_after_patronis_next_loop(life: Life) -> None:
+    patch = {"postgresql": {"parameters": {"max_connections": 150}}}
+    steps = (PatchDynamicConfiguration(reason="", cluster="", patch=patch, addresses=()), Wait(reason="", seconds=12))
+    life.generation = 2
+    life.write(replace(life.facts(LEADER, REPLICA), plan=Plan(KEY, (Section("configuration", steps),))))
+    life.see(LEADER, REPLICA, after=11)
+    assert told(life.status)["RolledOut"] == "False Updating: the members load the new parameters"
+    life.see(LEADER, REPLICA, after=1)
+    assert told(life.status)["RolledOut"] == "True AsWanted"

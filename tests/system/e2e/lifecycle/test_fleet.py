@@ -79,7 +79,7 @@ def test_a_configuration_rolls_out_through_the_fleet(place: Platform) -> None:
 def test_a_later_group_waits_for_the_canary(at_once: int) -> None:
     with platform({"max_updating_clusters": at_once}) as place:
         place.operator.start()
-        names = ("acid-a-last", "acid-b-second", "acid-c-canary")
+        names = ("acid-accounts", "acid-billing", "acid-canary")
         last, second, canary = (Cluster(place.api, name).create(numberOfInstances=1) for name in names)
         for cluster, group in ((canary, "2"), (second, "10")):
             place.api.merge(cluster.path, {"metadata": {"labels": {ROLLOUT_GROUP: group}}})
@@ -97,7 +97,7 @@ def test_a_later_group_waits_for_the_canary(at_once: int) -> None:
         states = [one["state"] for one in json.loads(ended.stdout)]
         assert (ended.returncode, states) == (1, ["InProgress", "InProgress", "HeldBack"])
         assert "missing.invalid" in done(place, "get", canary.name, "-o", "wide")
-        assert "acid-c-canary of rollout group 2 must finish" in done(place, "plan", last.name)
+        assert "acid-canary of rollout group 2 must finish" in done(place, "plan", last.name)
         assert pgherd(place, "wait", last.name, "--timeout", "0").returncode == 124
         assert [last.uids(), second.uids()] == before
 
