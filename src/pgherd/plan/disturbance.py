@@ -45,13 +45,12 @@ from pgherd.plan.members.restart_order import restart_order
 from pgherd.plan.members.rolling_update import plan_rolling_update
 from pgherd.plan.members.scaling import Scale, is_shrinking, live_replicas, plan_scale
 from pgherd.plan.members.statefulset import plan_pods
-from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.operations.cancellation import plan_cancellations
 from pgherd.plan.operations.mixed_versions import held_pods
 from pgherd.plan.operations.operations import Turn, plan_operations, queue
 from pgherd.plan.pair.cluster_role import plan_cluster_role
 from pgherd.plan.pair.observation import RoleChange, needs_source_archive, role_change
-from pgherd.plan.plan import Blocked
+from pgherd.plan.plan import NEW_TEMPLATE, Blocked
 from pgherd.plan.releases import obstacle_to, released_by_scaling, why_not_remove
 from pgherd.plan.start_obstacles import why_not_stop
 from pgherd.plan.steps import Apply, ChangeClusterRole, Delete, Impact, RestartMember, Step, Switchover, Wait

@@ -21,6 +21,8 @@ from pgherd.plan.steps import Step, Wait
 
 START = "the start of the members"
 """The ``what`` of each obstacle that keeps a cluster without members."""
+NEW_TEMPLATE = "the new pod template"
+"""The ``what`` of each obstacle that keeps the StatefulSet's pod template as it is."""
 ROLE = "role of the cluster"
 """The concern that promotes and demotes the cluster."""
 

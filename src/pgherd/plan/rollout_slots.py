@@ -9,8 +9,7 @@ from __future__ import annotations
 from pgherd.api.windows import WindowOperation
 from pgherd.plan.check_steps import CheckTemplate
 from pgherd.plan.cluster import Cluster
-from pgherd.plan.members.template_check import NEW_TEMPLATE
-from pgherd.plan.plan import Blocked, Plan
+from pgherd.plan.plan import NEW_TEMPLATE, Blocked, Plan
 from pgherd.plan.steps import Apply, Impact
 from pgherd.plan.windows import held_until_window
 

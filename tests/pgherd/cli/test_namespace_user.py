@@ -234,11 +234,12 @@ def test_the_settings_follow_the_configuration(here: Installation) -> None:
 
 
 @pytest.mark.system
-@covers("get", "status", "history", "why", "password", "version", "now", "pg check", "pg list")
+@covers("get", "status", "history", "why", "password", "version", "now", "wait", "pg check", "pg list")
 def test_reading(here: Installation) -> None:
     same, user = here.people.same, here.people.user
     assert NAME in user.run("get").out
     assert NAME in user.run("pg", "list").out
+    assert user.run("wait", NAME, "--timeout", "0", "-o", "json", code=124).data[0]["state"] == "InProgress"
     status = user.run("status", NAME, "-o", "json")
     assert (status.err, {service["name"] for service in status.data["services"]}) == ("", {NAME, f"{NAME}-repl"})
     assert status.data["events"]

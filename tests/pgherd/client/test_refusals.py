@@ -12,6 +12,7 @@ SOURCES = Path(__file__).parents[3] / "src/pgherd"
 PACKAGES = ("client", "cli", "ui")
 COVER_A_REFUSAL = {"Forbidden", "UnknownSettings", "KubernetesError"}
 HARMLESS = {
+    "cli/changes/plan_files.py:_lacks_namespace": "the dry run of the manifest then reports a missing namespace",
     "client/author.py": "it records the local user's name instead, and nothing depends on it",
     "client/views/preview.py:_children": "it lists the namespace instead, and reads other Secrets by name",
     "client/views/cluster_checks.py": "the result of the check says so",

@@ -16,11 +16,10 @@ from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.immutable import immutable_difference
 from pgherd.plan.comparison.template import is_new_template
 from pgherd.plan.members.scaling import Scale
-from pgherd.plan.members.template_check import NEW_TEMPLATE
 from pgherd.plan.members.zalando_statefulset import statefulset_differences
 from pgherd.plan.pair.cluster_role import start_hold
 from pgherd.plan.pair.observation import needs_source_archive
-from pgherd.plan.plan import START, Blocked
+from pgherd.plan.plan import NEW_TEMPLATE, START, Blocked
 from pgherd.plan.rollout_slots import after_others
 from pgherd.plan.steps import Apply, Delete, Manifest, Step, Wait
 from pgherd.plan.stopping.consumers import plan_consumers

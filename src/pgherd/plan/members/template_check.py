@@ -32,7 +32,7 @@ from pgherd.plan.comparison.check_pods import CheckPods, failure
 from pgherd.plan.comparison.order_guard import depends_on_check
 from pgherd.plan.comparison.template_check import EXTENSIONS, candidate
 from pgherd.plan.members.discovery import refused_moves
-from pgherd.plan.plan import Blocked
+from pgherd.plan.plan import NEW_TEMPLATE, Blocked
 from pgherd.plan.steps import PatchObject, Step, Wait
 from pgjobs import older_servers, sort_order
 from pgjobs.image_needs import ArchiveTrial, Needs
@@ -42,7 +42,6 @@ from pgjobs.values import format_time, parse_time
 RECHECK = 30.0
 LONGEST = timedelta(minutes=15)
 """Time for the whole pod, which includes pulling the image."""
-NEW_TEMPLATE = "the new pod template"
 CHECKING = "it is being checked in a separate pod"
 OTHER_ORDER = (
     "Indexes would miss rows and admit duplicates. To fix: keep the present image, or follow "

@@ -17,8 +17,7 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.conditions.details import Details, details_of
 from pgherd.facts.instances import Instance
 from pgherd.facts.verdicts import Outcome, Scope
-from pgherd.plan.members.template_check import NEW_TEMPLATE
-from pgherd.plan.plan import Blocked, DerivedCondition, describe_blocked
+from pgherd.plan.plan import NEW_TEMPLATE, Blocked, DerivedCondition, describe_blocked
 from pgherd.plan.status.facts import StatusFacts
 from pgherd.plan.steps import PatchDynamicConfiguration, Wait
 from pgjobs.values import format_time, parse_time
