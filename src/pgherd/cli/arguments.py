@@ -53,6 +53,13 @@ def _or_the_only_one(context: typer.Context, name: str) -> str:
     return name if name.startswith("-") else _in_its_namespace(context, name)
 
 
+def _not_empty(labels: str | None) -> str | None:
+    """A script's empty variable must not select all clusters."""
+    if labels is not None and not labels.strip():
+        raise typer.BadParameter("the selector is empty")
+    return labels
+
+
 Name = Annotated[
     str,
     typer.Argument(
@@ -80,19 +87,22 @@ MemberOption = Annotated[str, typer.Option("--member", "-m", help="Alternative t
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Preview the steps and change nothing.")]
 Names = Annotated[list[str] | None, typer.Argument(help="Cluster names. Default: all.")]
 Everywhere = Annotated[bool, typer.Option("--all-namespaces", "-A", help="Select clusters in all namespaces.")]
-Labels = Annotated[str, typer.Option("--selector", "-l", help="Select clusters by label, for example stage=canary.")]
+Labels = Annotated[
+    str | None,
+    typer.Option("--selector", "-l", help="Select clusters by label, for example stage=canary.", callback=_not_empty),
+]
 Wait = Annotated[bool, typer.Option("--wait", help="Wait until the change is in effect, as pgherd wait does.")]
 Timeout = Annotated[int, typer.Option(min=0, metavar="SECONDS", help="Stop waiting after this time.")]
 TIMEOUT = 1800
 
 
-def selection_of(names: list[str] | None, everywhere: bool, labels: str = "") -> ClusterSelection:
+def selection_of(names: list[str] | None, everywhere: bool, labels: str | None = None) -> ClusterSelection:
     """Raises BadParameter if both names and labels are given."""
     from pgherd.cli.selection import ClusterSelection
 
     if names and labels:
         raise typer.BadParameter("give either names or --selector")
-    return ClusterSelection(names or (), everywhere, labels)
+    return ClusterSelection(names or (), everywhere, labels or "")
 
 
 def one_member(argument: str, option: str) -> str:

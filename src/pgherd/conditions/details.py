@@ -29,6 +29,8 @@ class Details(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     """What holds back the start of a stopped cluster, a promotion or a demotion."""
     role_needs_user: bool = False
     """True if that obstacle does not end by itself."""
+    awaits_window: bool = False
+    """True if only a maintenance window holds the change back."""
     loading_until: str = ""
     """The time by which each member has loaded the changed parameters, and knows whether it needs a restart."""
     missing_files: str = ""

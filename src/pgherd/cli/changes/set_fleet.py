@@ -30,7 +30,8 @@ async def change(
                     await change_one(session.in_namespace(key.namespace), key.name, patch, options)
                     unchanged.remove(key)
                 if not options.dry_run:
-                    await wait(invocation, ClusterSelection([str(key) for key in group]), WaitOptions(timeout))
+                    names = [str(key) for key in group]
+                    await wait(invocation, ClusterSelection(names), WaitOptions(timeout, patch=patch))
         finally:
             if unchanged:
                 output.note(f"not changed: {', '.join(map(str, unchanged))}", style="yellow")

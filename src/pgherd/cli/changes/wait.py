@@ -13,6 +13,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.cli.selection import ClusterSelection
+from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.rollouts import Rollout, RolloutState, rollout_of
 from pgherd.client.waiting import attempts
@@ -26,16 +27,17 @@ PROGRESS_WIDTH = 200
 
 @dataclass(frozen=True)
 class WaitOptions:
-    """``timeout`` is in seconds. With 0, the clusters are read once."""
+    """``timeout`` is in seconds. With 0, the clusters are read once. ``patch`` must stay in their manifests."""
 
     timeout: float
     form: Format = Format.TABLE
+    patch: Object | None = None
 
 
 async def wait(invocation: Invocation, selection: ClusterSelection, options: WaitOptions) -> None:
     """Print the result. Raises PgherdError for a failure, and TimedOut if the clusters may still succeed."""
     async with invocation.reading() as session:
-        rollouts = await _follow(session, selection, options.timeout)
+        rollouts = await _follow(session, selection, options)
     if options.form.for_programs:
         output.data(msgspec.to_builtins(rollouts), options.form)
     else:
@@ -47,12 +49,12 @@ async def wait(invocation: Invocation, selection: ClusterSelection, options: Wai
         raise TimedOut(f"not rolled out after {options.timeout:g} s; the operator goes on\n{_describe(unfinished)}")
 
 
-async def _follow(session: ReadingSession, selection: ClusterSelection, timeout: float) -> list[Rollout]:
+async def _follow(session: ReadingSession, selection: ClusterSelection, options: WaitOptions) -> list[Rollout]:
     """Read the clusters until all are done, one has needed the user for :data:`PATIENCE`, or the time is over."""
     rollouts: list[Rollout] = []
     failing_since: dict[str, float] = {}
     outage: PgherdError | None = None
-    async for _ in attempts(timeout, PAUSE):
+    async for _ in attempts(options.timeout, PAUSE):
         try:
             clusters = await selection.require(session)
         except (Unreachable, Overloaded) as error:
@@ -61,7 +63,7 @@ async def _follow(session: ReadingSession, selection: ClusterSelection, timeout:
             outage = error
             continue
         earlier, now, outage = set(rollouts), time.monotonic(), None
-        rollouts = [rollout_of(cluster) for cluster in clusters]
+        rollouts = [rollout_of(cluster, options.patch) for cluster in clusters]
         failing_since = {one.subject: failing_since.get(one.subject, now) for one in rollouts if one.needs_user}
         is_done = all(one.state is RolloutState.DONE for one in rollouts)
         if is_done or any(now - since >= PATIENCE for since in failing_since.values()):

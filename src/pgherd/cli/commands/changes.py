@@ -68,7 +68,7 @@ def set_fields(  # noqa: PLR0913 - the parameters of a command are its options
         list[str] | None,
         typer.Argument(metavar="FIELD=VALUE...", help="For example volume.size=10Gi. FIELD- removes a field."),
     ] = None,
-    labels: Labels = "",
+    labels: Labels = None,
     everywhere: Everywhere = False,
     yes: Yes = False,
     dry_run: DryRun = False,
@@ -92,7 +92,7 @@ def set_fields(  # noqa: PLR0913 - the parameters of a command are its options
         raise typer.BadParameter("give a name and at least one FIELD=VALUE")
     change(context, name, patch_of(assignments), yes=yes, dry_run=dry_run)
     if wait and not dry_run:
-        wait_for(context, [name], timeout=timeout)
+        _await_patch(context, name, patch_of(assignments), timeout)
 
 
 def scale(  # noqa: PLR0913 - the parameters of a command are its options
@@ -105,9 +105,10 @@ def scale(  # noqa: PLR0913 - the parameters of a command are its options
     timeout: Timeout = TIMEOUT,
 ) -> None:
     """Change the number of members."""
-    change(context, name, {"spec": {"numberOfInstances": members}}, yes=yes, dry_run=dry_run)
+    patch = {"spec": {"numberOfInstances": members}}
+    change(context, name, patch, yes=yes, dry_run=dry_run)
     if wait and not dry_run:
-        wait_for(context, [name], timeout=timeout)
+        _await_patch(context, name, patch, timeout)
 
 
 def hibernate(
@@ -123,7 +124,7 @@ def hibernate(
 
     run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=True))
     if wait and not dry_run:
-        wait_for(context, [name], timeout=timeout)
+        _await_patch(context, name, {"spec": {"hibernated": True}}, timeout)
 
 
 def wake(
@@ -146,7 +147,7 @@ def wait_for(
     context: typer.Context,
     names: Names = None,
     everywhere: Everywhere = False,
-    labels: Labels = "",
+    labels: Labels = None,
     timeout: Timeout = TIMEOUT,
     output: Output = Format.TABLE,
 ) -> None:
@@ -158,6 +159,16 @@ def wait_for(
 
     selection = selection_of(names, everywhere, labels)
     run(wait.wait(invocation_of(context), selection, wait.WaitOptions(timeout, output)))
+
+
+def _await_patch(context: typer.Context, name: str, patch: dict[str, Any], timeout: int) -> None:
+    from pgherd.cli.changes import wait
+
+    run(
+        wait.wait(
+            invocation_of(context), selection_of([name], everywhere=False), wait.WaitOptions(timeout, patch=patch)
+        )
+    )
 
 
 def change(context: typer.Context, name: str, patch: dict[str, Any], *, yes: bool, dry_run: bool) -> None:

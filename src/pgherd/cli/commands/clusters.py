@@ -39,7 +39,7 @@ def get(
     names: Names = None,
     output: Output = Format.TABLE,
     everywhere: Everywhere = False,
-    labels: Labels = "",
+    labels: Labels = None,
 ) -> None:
     """List clusters."""
     from pgherd.cli.inspection import get as get_

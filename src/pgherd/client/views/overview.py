@@ -98,6 +98,8 @@ async def find(session: ReadingSession, name: str, *, for_backups: bool = False)
 
     ``for_backups`` adds how to find the backups of a deleted cluster.
     """
+    if not name:
+        raise PgherdError("the name of the cluster is empty. To list all clusters: pgherd get -A")
     try:
         return await session.kube.get(POSTGRESQLS.whole().at(session.namespace, name))
     except NotFound:

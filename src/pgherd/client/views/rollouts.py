@@ -2,13 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from datetime import UTC, datetime
 from enum import StrEnum
 
 import msgspec
 
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.views.overview import describe_deletion, unprocessed
+from pgherd.conditions.details import details_of
 from pgherd.conditions.names import ConditionType, Reason
+from pgjobs.keys import MAINTENANCE_UNTIL
+from pgjobs.values import parse_time
+
+TAKEN_BACK = "the manifest no longer has this change. To fix: make it where the manifest comes from, for example in Git"
 
 
 class RolloutState(StrEnum):
@@ -40,10 +47,24 @@ class Rollout(msgspec.Struct, frozen=True, rename="camel"):
 _STATES: dict[str, RolloutState] = {Reason.BLOCKED: RolloutState.HELD_BACK, Reason.FAILING: RolloutState.FAILED}
 
 
-def rollout_of(resource: Object) -> Rollout:
-    """Judge a ``postgresql`` resource. A status of an earlier generation proves neither success nor failure."""
+def rollout_of(resource: Object, patch: Object | None = None) -> Rollout:
+    """Judge a ``postgresql`` resource. A status of an earlier generation proves neither success nor failure.
+
+    ``patch`` is the merge patch whose effect is awaited. It has failed if someone has taken it back.
+    """
     metadata = resource["metadata"]
-    return Rollout(metadata["namespace"], metadata["name"], metadata.get("generation", 0), *_state(resource))
+    state = _state(resource) if _holds(resource, patch or {}) else (RolloutState.FAILED, TAKEN_BACK)
+    return Rollout(metadata["namespace"], metadata["name"], metadata.get("generation", 0), *state)
+
+
+def _holds(stored: object, sent: object) -> bool:
+    """True if the stored value has all that was sent. The API server adds defaults to the items of lists."""
+    if isinstance(sent, Mapping):
+        fields = stored if isinstance(stored, Mapping) else {}
+        return all(_holds(fields.get(name), value) for name, value in sent.items())
+    if isinstance(sent, list) and isinstance(stored, list):
+        return len(stored) == len(sent) and all(map(_holds, stored, sent))
+    return stored == sent
 
 
 def _state(resource: Object) -> tuple[RolloutState, str]:
@@ -56,4 +77,11 @@ def _state(resource: Object) -> tuple[RolloutState, str]:
         return RolloutState.FAILED, "its status lacks the condition RolledOut. To fix: update the operator"
     if condition.get("status") == "True":
         return RolloutState.DONE, ""
+    if details_of([condition], ConditionType.ROLLED_OUT).awaits_window and _ignores_windows(resource):
+        return RolloutState.IN_PROGRESS, "the operator has not yet seen that maintenance windows are ignored"
     return _STATES.get(condition.get("reason", ""), RolloutState.IN_PROGRESS), str(condition.get("message", ""))
+
+
+def _ignores_windows(resource: Object) -> bool:
+    until = parse_time((resource["metadata"].get("annotations") or {}).get(MAINTENANCE_UNTIL))
+    return until is not None and datetime.now(UTC) < until

@@ -13,6 +13,8 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from itertools import pairwise
 
+import msgspec
+
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.conditions.details import Details, details_of
 from pgherd.facts.instances import Instance
@@ -110,7 +112,7 @@ def rolled_out(
         return verdict
     if verdict.status:
         verdict = DerivedCondition(verdict.type, False, Reason.UPDATING, "the members load the new parameters")
-    return replace(verdict, details=Details(loading_until=until))
+    return replace(verdict, details=msgspec.structs.replace(verdict.details, loading_until=until))
 
 
 def _loading_until(facts: StatusFacts, now: datetime) -> str:
@@ -132,8 +134,10 @@ def _rollout_verdict(facts: StatusFacts, conditions: Conditions, work: DerivedCo
         is_held = problem.reason in (Reason.BLOCKED, Reason.REFUSED)
         return DerivedCondition(kind, False, Reason.BLOCKED if is_held else Reason.FAILING, problem.message)
     delays = tuple(dict.fromkeys((*awaited(facts), *_delays(facts))))
-    if held := [item for item in delays if item.needs_user or item.awaits_window]:
-        return DerivedCondition(kind, False, Reason.BLOCKED, describe_blocked(held))
+    missing = str(facts.verdicts.against_new_pods or "")
+    if held := [item for item in delays if item.needs_user or item.awaits_window or item.because == missing]:
+        details = Details(awaits_window=all(item.awaits_window for item in held))
+        return DerivedCondition(kind, False, Reason.BLOCKED, describe_blocked(held), details=details)
     if work is not None or delays:
         return DerivedCondition(kind, False, Reason.UPDATING, work.message if work else describe_blocked(delays))
     if facts.plan.effects:

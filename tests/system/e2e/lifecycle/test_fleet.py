@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -105,3 +106,24 @@ def test_a_later_group_waits_for_the_canary(at_once: int) -> None:
         eventually(lambda: len(steps(place)) == len(names), "each is recreated")
         done(place, "wait")
         assert steps(place) == list(reversed(names))
+
+
+def test_a_wait_ends_with_its_obstacle_and_succeeds_after_the_cure() -> None:
+    with platform({"maintenance_window_operations": ["restart"]}) as place:
+        place.operator.start()
+        cluster = Cluster(place.api, "acid-held").create(numberOfInstances=1)
+        done(place, "wait")
+        assert pgherd(place, "wait", "").returncode == 1
+        assert pgherd(place, "set", "-A", "-l", "", "volume.size=9Gi", "--yes").returncode == 64
+
+        variable = "env=[{name: TOKEN, valueFrom: {secretKeyRef: {name: later, key: token}}}]"
+        held = pgherd(place, "set", cluster.name, variable, "--yes", "--wait", "--timeout", "200")
+        assert (held.returncode, "later" in held.stderr.splitlines()[-1]) == (1, True), held.stderr
+        done(place, "set", cluster.name, "env-", "--yes", "--wait")
+
+        later = datetime.now(UTC) + timedelta(days=3)
+        changes = (f'maintenanceWindows=["{later:%a}:02:00-04:00"]', "postgresql.parameters.max_connections=150")
+        held = pgherd(place, "set", cluster.name, *changes, "--yes", "--wait", "--timeout", "200")
+        assert (held.returncode, "window opens" in held.stderr.splitlines()[-1]) == (1, True), held.stderr
+        done(place, "now", cluster.name, "--yes", "--wait")
+        assert cluster.ask("SHOW max_connections") == "150"
