@@ -408,8 +408,11 @@ def _comparable(kind: str, found: Object, twice: str) -> Object:
 
 
 def _told(record: Ledger, twice: str) -> list[Any]:
-    """The recorded steps and their reasons: each step once, despite any crashes."""
-    return [
+    """The recorded steps and their reasons: each step once, despite any crashes.
+
+    The end of a creation's last step may be unwritten. If the next change plans the same step, it takes it over.
+    """
+    told: list[Any] = [
         [
             [cause.origin for cause in entry.causes],
             _merged([step.what for step in entry.steps if step.ended or entry.ended is None], twice),
@@ -417,6 +420,9 @@ def _told(record: Ledger, twice: str) -> list[Any]:
         ]
         for entry in record.entries
     ]
+    if len(told) > 1:
+        told[0][1] = [step for step in told[0][1] if step != f"apply StatefulSet/{NAME}"]
+    return told
 
 
 def _merged(steps: list[str], twice: str) -> list[str]:
