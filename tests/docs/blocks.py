@@ -125,7 +125,8 @@ def missing_lines(printed: str, real: str) -> list[str]:
 
 
 def _shape(text: str) -> str:
-    return _VARYING.sub("0", " ".join(text.split()))
+    """Remove what depends on the machine, including the other wording of a very short duration."""
+    return _VARYING.sub("0", " ".join(text.split()).replace("less than 1 s", "about 1 s"))
 
 
 def _session(text: str) -> Iterator[Step]:
