@@ -11,7 +11,8 @@ unknown (spec lifecycle W-13), unless the cluster has never had data. If the mem
 A missing StatefulSet is created large enough to adopt all existing pods. A cluster that hibernates or is scaled to
 zero first scales down to member 0, which then has every row
 (:mod:`pgherd.plan.stopping.last_leader`), and waits for standby clusters (:mod:`pgherd.plan.stopping.consumers`).
-If no server runs, the members stop together, and start together (:mod:`pgherd.plan.stopping.start_mark`).
+If no server runs, the members of a synchronous cluster stop together, and start together
+(:mod:`pgherd.plan.stopping.start_mark`).
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.cluster import Cluster
+from pgherd.plan.leadership.candidates import is_synchronous
 from pgherd.plan.leadership.election import members_to_compare
 from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.leadership.only_standby import must_not_commit_alone
@@ -92,14 +94,20 @@ def plan_scale(cluster: Cluster) -> Scale:
 
 
 def _stop(cluster: Cluster, current: int) -> Scale:
-    """Scale down to member 0, which then has every row, and then to zero. Without any server, all stop together."""
+    """Scale down to member 0, which then has every row, and then to zero."""
     if current > 1:
-        return Scale(0, disturbs=True) if _runs_no_server(cluster.observed) else _shrink(cluster, current, 1)
+        return Scale(0, disturbs=True) if _may_stop_together(cluster.observed) else _shrink(cluster, current, 1)
     if any(instance.ordinal for instance in cluster.observed.instances):
         return Scale(current, (Wait(reason=STILL_THERE, seconds=RECHECK),), disturbs=True)
     if waits := tuple(await_consumers(cluster.observed, cluster.now)):
         return Scale(current, waits, disturbs=True)
     return Scale(0, disturbs=True)
+
+
+def _may_stop_together(observed: Observed) -> bool:
+    """True if no server runs, and only a member with every commit can win the election after the start."""
+    dynamic = observed.known_state.configuration
+    return not isinstance(dynamic, Unknown) and is_synchronous(dynamic) and _runs_no_server(observed)
 
 
 def _runs_no_server(observed: Observed) -> bool:

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 import msgspec
 import pytest
 
+from pgherd.facts.unknown import Unknown
+from pgherd.plan.plan import Plan
+from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply
 from pgjobs.keys import STARTING
 from tests.pgherd.plan.claims import bound_claim, claim
 from tests.pgherd.plan.life import Life
-from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, REPLICA, SYNC, One, lines, plan
+from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, REPLICA, SYNC, One, lines, make_cluster, plan, seeing
 
 MARK = "pgherd.io/asleep"
 ASLEEP = {"hibernated": True}
@@ -50,15 +54,28 @@ def test_hibernation_waits_until_the_leader_is_known() -> None:
 def test_members_without_any_server_stop_together_and_start_together() -> None:
     """Member 0 gets no mark of its own, and a start with one member would lose the rows that only member 1 has."""
     claims = [bound_claim(0), bound_claim(1)]
-    marks = [line for line in pods(CRASHING, CRASHING, extra=claims) if line != "0 members"]
+    stopped = stop_without_servers({"synchronous_mode": True}, claims)
+    marks = [line for line in lines(stopped, "pods") if "StatefulSet/acid-demo (" not in line]
     assert [line.split(" (")[0] for line in marks] == [
         f"mark the start on PersistentVolumeClaim/pgdata-acid-demo-{ordinal}" for ordinal in (0, 1)
     ]
-    assert pods(CRASHING, CRASHING, extra=claims)[0] == "0 members"
+    assert [step.manifest["spec"]["replicas"] for step in stopped.steps if _is_statefulset(step)] == [0]
     for one in claims:
         one["metadata"]["annotations"] = {STARTING: "true"}
     made = plan([], spec={"numberOfInstances": 1}, was={"numberOfInstances": 0}, extra=claims)
     assert [step.manifest["spec"]["replicas"] for step in made.steps if _is_statefulset(step)] == [2]
+
+
+@pytest.mark.parametrize("dynamic", [{"synchronous_mode": False}, Unknown("not read")])
+def test_members_that_may_lack_commits_do_not_stop_together(dynamic: object) -> None:
+    held = stop_without_servers(dynamic, [bound_claim(0), bound_claim(1)])
+    assert "scale from 2 to 1 is held back" in lines(held, "pods")[-1]
+    assert not [step for step in held.steps if _is_statefulset(step) and step.manifest["spec"]["replicas"] != 2]
+
+
+def stop_without_servers(dynamic: object, claims: list) -> Plan:
+    cluster = make_cluster([CRASHING, CRASHING], spec=ASLEEP, was={"numberOfInstances": 2}, extra=claims)
+    return plan_cluster(seeing(cluster, patroni_state=replace(cluster.observed.known_state, configuration=dynamic)))
 
 
 def _is_statefulset(step: object) -> bool:
