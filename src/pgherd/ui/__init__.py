@@ -4,6 +4,7 @@
 * ``pages``: the page handlers
 * ``zalando_api``: the endpoints of the Zalando operator's web UI
 * ``page_request``: a handler's input and output
+* ``submissions``: a repeated form has no second effect
 * ``access``, ``sign_in``: request checks and authentication
 * ``changes``, ``streams``: live updates of open pages
 * ``fleet``: the health of all clusters (pure)

@@ -10,8 +10,10 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import Any
+from urllib.parse import quote, unquote, urlsplit
 
 from starlette.applications import Starlette
+from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
 from starlette.middleware.gzip import GZipMiddleware
 from starlette.requests import Request
@@ -51,8 +53,11 @@ from pgherd.ui.pages import (
 )
 from pgherd.ui.pages.documentation import Reader
 from pgherd.ui.rendering import whole
+from pgherd.ui.submissions import submission_of
 from pgherd.ui.zalando_api.endpoints import ENDPOINTS, answer
 
+CONFIRMATION = "pgherd-done"
+"""Cookie that carries a confirmation across a redirect. Unlike a query, a link cannot set it."""
 HERE = "/clusters/{namespace}/{name}"
 Handler = Callable[[PageRequest], Awaitable[Page]]
 
@@ -129,6 +134,7 @@ def application(kube: Kube, namespaces: tuple[str, ...] = (), operator: Session 
         routes=[Route("/health", _health), *static, *checks, *endpoints, *pages],
         lifespan=lifespan,
         middleware=[compressed],
+        exception_handlers={HTTPException: partial(_refused, console), Exception: partial(_defect, console)},
     )
 
 
@@ -158,9 +164,50 @@ async def _answer(console: Console, handler: Handler, request: Request) -> Respo
             headers={"X-Accel-Buffering": "no"},
         )
     try:
-        page = await handler(page_request)
+        page = await _once(page_request, handler)
     except PgherdError as error:
         page = failure(error)
+    return _response(page_request, page)
+
+
+async def _once(request: PageRequest, handler: Handler) -> Page:
+    """Run the handler, unless the request repeats a form."""
+    if request.http.method != "POST" or not (submission := await submission_of(request.http)):
+        return await handler(request)
+    return await request.console.submissions.answer((request.person.key, submission), partial(handler, request))
+
+
+def _response(request: PageRequest, page: Page) -> Response:
+    response: Response
     if page.to:
-        return RedirectResponse(page.to, 303)
-    return HTMLResponse(whole(page_request, page), page.status)
+        response = RedirectResponse(page.to, 303)
+        if page.confirmation:
+            carried = quote(f"{urlsplit(page.to).path} {page.confirmation[:300]}", safe="")
+            response.set_cookie(CONFIRMATION, carried, max_age=60, httponly=True, samesite="strict")
+        return response
+    target, _, confirmation = unquote(request.http.cookies.get(CONFIRMATION, "")).partition(" ")
+    has_landed = target == request.http.url.path
+    response = HTMLResponse(whole(request, page, confirmation if has_landed else ""), page.status)
+    if has_landed:
+        response.delete_cookie(CONFIRMATION)
+    return response
+
+
+async def _refused(console: Console, request: Request, error: Exception) -> Response:
+    """Answer an unknown address or a malformed form."""
+    assert isinstance(error, HTTPException)
+    return _error_page(console, request, f"{request.url.path}: {error.detail}", error.status_code)
+
+
+async def _defect(console: Console, request: Request, error: Exception) -> Response:
+    """Answer an unexpected error, which the web server then logs. Its text may hold a secret."""
+    problem = f"{request.url.path} failed with {type(error).__name__}. This is a defect of pgherd"
+    advice = "If you sent a change, look at History before you repeat it. The console's log has the details"
+    return _error_page(console, request, f"{problem}. {advice}.", 500)
+
+
+def _error_page(console: Console, request: Request, sentence: str, status: int) -> Response:
+    if (admission := getattr(request.state, "admission", None)) is None:  # a static file
+        return PlainTextResponse(sentence, status)
+    page = Page("failure.html", {"error": sentence, "faults": ()}, status=status)
+    return _response(PageRequest(console, request, admission.person), page)

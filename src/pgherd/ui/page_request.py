@@ -5,8 +5,10 @@ Pages reach the API server only through :attr:`PageRequest.kube`, which has the 
 
 from __future__ import annotations
 
+import secrets
 import time
 from collections.abc import Awaitable, Callable, Hashable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, Generic, TypeVar
@@ -14,12 +16,13 @@ from urllib.parse import unquote
 
 from starlette.requests import Request
 
+from pgherd.client.operations import requests
 from pgherd.client.recovery.archive import ArchiveContent, archive_content
 from pgherd.client.recovery.archive_copy import copy_or_error
 from pgherd.client.refusals import with_fix
 from pgherd.client.session import Session, Unread
 from pgherd.client.views.figures import Trends
-from pgherd.errors import Forbidden, ManifestError, NotFound, PgherdError
+from pgherd.errors import AlreadyExists, Conflict, Forbidden, Invalid, ManifestError, NotFound, PgherdError
 from pgherd.facts.key import Key
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import POSTGRESQLS
@@ -28,6 +31,7 @@ from pgherd.ui.changes import Changes
 from pgherd.ui.clock import COOKIE, Clock, clock_of
 from pgherd.ui.fleet import Row, reported_stop
 from pgherd.ui.permissions import RIGHTS, SEE, Offers, Permissions, Person
+from pgherd.ui.submissions import Submissions, submission_of
 from pgherd.ui.transfer_runs import Runs
 
 FRESH = 60.0
@@ -67,6 +71,7 @@ class Console:
     copies: Archives[ArchiveContent | PgherdError] = field(default_factory=lambda: Archives(copy_or_error))
     runs: Runs = field(default_factory=Runs)
     trends: Background[Trends] = field(default_factory=Background)
+    submissions: Submissions[Page] = field(default_factory=lambda: Submissions(lambda page: bool(page.to)))
 
 
 @dataclass(frozen=True)
@@ -156,6 +161,22 @@ class PageRequest:
         """List the copy in the second store. Its error is cached too, so that it does not delay each click."""
         return await self.console.copies.content(self.person.key, self.session, self.key.name)
 
+    @property
+    def form_key(self) -> str:
+        """The key of this page's forms. Live updates keep it, because they are sent only if the page differs."""
+        return str(self.kept.setdefault("form key", secrets.token_urlsafe(12)))
+
+    async def operate(self, manifest: Mapping[str, Any]) -> str:
+        """Create the operation once, and return its name. A repeat of the form finds that name taken."""
+        name = manifest["metadata"]["name"]
+        if submission := await submission_of(self.http):
+            stem, _, random = name.rpartition("-")
+            name = f"{stem}-{submission[: len(random)]}"
+        with suppress(AlreadyExists):
+            named = {**manifest, "metadata": {**manifest["metadata"], "name": name}}
+            await requests.request(self.session, manifest["spec"]["cluster"], named)
+        return str(name)
+
     def query(self, name: str, default: str = "") -> str:
         """Return a query parameter."""
         return str(self.http.query_params.get(name, default))
@@ -163,7 +184,7 @@ class PageRequest:
 
 @dataclass(frozen=True)
 class Page:
-    """A template with its content, or a redirect if ``to`` is set.
+    """A template with its content, or a redirect if ``to`` is set. The target shows the ``confirmation`` once.
 
     A ``live`` page is rendered again when the cluster ``about`` changes, or any cluster if that is None. If it
     ``reads_later``, a part may have arrived before its stream was opened, so the stream begins with the page.
@@ -176,6 +197,7 @@ class Page:
     live: bool = False
     to: str = ""
     reads_later: bool = False
+    confirmation: str = ""
 
 
 def address(key: Key, below: str = "") -> str:
@@ -183,14 +205,17 @@ def address(key: Key, below: str = "") -> str:
     return f"/clusters/{key.namespace}/{key.name}{below}"
 
 
-def go_to(path: str) -> Page:
-    """Redirect after a change."""
-    return Page("", {}, to=path)
+def go_to(path: str, confirmation: str = "") -> Page:
+    """Redirect after a change. The ``confirmation`` says what was done."""
+    return Page("", {}, to=path, confirmation=confirmation)
+
+
+STATUSES = ((NotFound, 404), (Forbidden, 403), (Conflict, 409), (Invalid, 422), (ManifestError, 422))
 
 
 def failure(error: PgherdError) -> Page:
-    """Build the error page. It keeps the API server's 403 and 404; other errors become 502."""
+    """Build the error page. It keeps the status of a refusal; other errors become 502."""
     faults = error.faults if isinstance(error, ManifestError) else ()
-    status = 404 if isinstance(error, NotFound) else 403 if isinstance(error, Forbidden) else 502
+    status = next((status for kind, status in STATUSES if isinstance(error, kind)), 502)
     error = with_fix(error) if isinstance(error, Forbidden) else error
     return Page("failure.html", {"error": error, "faults": faults}, status=status)

@@ -20,6 +20,7 @@ from pgherd.plan.steps import describe_impact
 from pgherd.ui.assets import ADDRESS
 from pgherd.ui.clock import span
 from pgherd.ui.page_request import Page, PageRequest, address
+from pgherd.ui.submissions import KEY_FIELD
 
 TEMPLATES = Environment(
     loader=PackageLoader("pgherd.ui"),
@@ -46,6 +47,7 @@ TEMPLATES.globals.update(
     assets=ADDRESS,
     version=__version__,
     no_condition=NO_CONDITION,
+    once="",
 )
 
 
@@ -81,11 +83,12 @@ def short_source(pod: str) -> str:
 TEMPLATES.filters.update(breakable=breakable, whole_words=whole_words, short_source=short_source)
 
 
-def whole(request: PageRequest, page: Page) -> str:
-    """Render the complete document."""
+def whole(request: PageRequest, page: Page, confirmation: str = "") -> str:
+    """Render the complete document, with the ``confirmation`` of the change that led to it."""
     url = request.http.url
     live = f"{url.path}?{url.query}" if url.query else url.path
-    return _render(request, page, "page.html", main=page.template, live=live if page.live else "")
+    content = {"main": page.template, "live": live if page.live else "", "confirmation": confirmation}
+    return _render(request, page, "page.html", **content)
 
 
 def main_part(request: PageRequest, page: Page) -> str:
@@ -101,6 +104,7 @@ def part(request: PageRequest, template: str, **content: Any) -> str:
 def _render(request: PageRequest, page: Page, template: str, **content: Any) -> str:
     server, path = request.kube.server.partition("://")[2], request.http.url.path
     common = {"clock": request.clock, "person": request.person, "server": server, "path": path}
+    common["once"] = Markup('<input type="hidden" name="{}" value="{}">').format(KEY_FIELD, request.form_key)
     common["not_seen"] = request.unread.sentences
     common["transfers"] = request.console.changes.transfers(page.about) if page.about else []
     return TEMPLATES.get_template(template).render({**common, **page.content, **content})
