@@ -3,6 +3,10 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, tzinfo
+from typing import Annotated
+
+UnixTime = Annotated[float, "seconds since 1970"]
+"""A field with a time, or with 0 if there is none. The results of commands print it as RFC 3339."""
 
 BYTES = {"B": 1, "kB": 2**10, "8kB": 2**13, "MB": 2**20, "GB": 2**30, "TB": 2**40}
 """PostgreSQL's units of size. ``8kB`` occurs only in ``pg_settings``."""

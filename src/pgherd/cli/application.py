@@ -32,6 +32,7 @@ from pgherd.cli.commands import (
 )
 from pgherd.cli.failures import USAGE
 from pgherd.cli.invocation import Invocation
+from pgherd.cli.results import name_of
 from pgherd.client.go_flags import unix_flags
 
 GROUPS = {
@@ -125,6 +126,19 @@ def options(
     context.obj.complete_printed_commands(sys.argv[1:])
 
 
+@app.command()
+def schema(
+    subject: Annotated[
+        list[str],
+        typer.Argument(metavar="KIND|COMMAND", help="A kind such as postgresql, or a command such as status."),
+    ],
+) -> None:
+    """Print the JSON Schema of a resource, or of what a command prints with -o json."""
+    from pgherd.cli.inspection import schema as schema_
+
+    schema_.show(app, " ".join(subject))
+
+
 clusters.add_to(app)
 standbys.add_to(app)
 performance.add_to(app)
@@ -177,15 +191,11 @@ def narrowed(words: Sequence[str]) -> typer.Typer:
             return narrowed(rest)
         case [option, *rest] if option.partition("=")[0] in GLOBAL_OPTIONS:
             return narrowed(rest)
-        case [word, *_] if called := [command for command in app.registered_commands if _name_of(command) == word]:
+        case [word, *_] if called := [command for command in app.registered_commands if name_of(command) == word]:
             program = copy.copy(app)
             program.registered_commands, program.registered_groups = called, []
             return program
     return app
-
-
-def _name_of(command: typer.models.CommandInfo) -> str:
-    return command.name or getattr(command.callback, "__name__", "").replace("_", "-")
 
 
 def application() -> None:

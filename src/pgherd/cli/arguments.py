@@ -10,7 +10,7 @@ import typer
 from pgherd.cli.completion import cluster_names, clusters_in_namespace
 from pgherd.cli.failures import USAGE
 from pgherd.cli.invocation import Invocation, run
-from pgherd.cli.output import Format, note
+from pgherd.cli.output import Format, note, reserved_for_document
 
 if TYPE_CHECKING:
     from pgherd.cli.selection import ClusterSelection
@@ -60,6 +60,12 @@ def _not_empty(labels: str | None) -> str | None:
     return labels
 
 
+def _keeping_one_document(context: typer.Context, form: Format) -> Format:
+    if Format(form).for_programs:
+        context.with_resource(reserved_for_document())
+    return form
+
+
 Name = Annotated[
     str,
     typer.Argument(
@@ -81,7 +87,7 @@ OptionalName = Annotated[
     ),
 ]
 """For commands that read or connect. A command that changes a cluster always needs its name."""
-Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.")]
+Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.", callback=_keeping_one_document)]
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation.")]
 MemberOption = Annotated[str, typer.Option("--member", "-m", help="Alternative to the member argument.")]
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Preview the steps and change nothing.")]

@@ -10,16 +10,19 @@ from __future__ import annotations
 import json
 import sys
 import textwrap
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from enum import StrEnum
 from functools import cache
 from itertools import compress, product, zip_longest
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from pgherd.cli.printed_commands import PrintedCommands
 
 if TYPE_CHECKING:
     from rich.console import Console
+
+T = TypeVar("T")
 
 
 class Format(StrEnum):
@@ -49,6 +52,7 @@ Errors, events and logs repeat untrusted role and table names, which must not be
 """
 
 _commands = PrintedCommands()
+_is_reserved = False
 
 GOOD = frozenset({"Running", "True", "ok", "running", "streaming"})
 BAD = frozenset({"CreateFailed", "UpdateFailed", "SyncFailed", "Invalid", "missing", "crashed", "start failed"})
@@ -56,10 +60,10 @@ BAD = frozenset({"CreateFailed", "UpdateFailed", "SyncFailed", "Invalid", "missi
 
 @cache
 def console() -> Console:
-    """Standard output."""
+    """Standard output, unless it is reserved for a document."""
     from rich.console import Console
 
-    return Console(highlight=False, soft_wrap=True)
+    return Console(stderr=_is_reserved, highlight=False, soft_wrap=True)
 
 
 @cache
@@ -68,6 +72,32 @@ def errors() -> Console:
     from rich.console import Console
 
     return Console(stderr=True, highlight=False, soft_wrap=True)
+
+
+@contextmanager
+def reserved_for_document() -> Iterator[None]:
+    """Send all text for users to standard error, so that standard output holds nothing but the JSON or YAML."""
+    global _is_reserved
+    _is_reserved = True
+    console.cache_clear()
+    try:
+        yield
+    finally:
+        _is_reserved = False
+        console.cache_clear()
+
+
+def result(value: T, form: Format, render: Callable[[T], object] | None = None) -> None:
+    """Print a command's typed result: for programs as one document, otherwise with ``render``.
+
+    A command that has told users its outcome while it worked needs no ``render``.
+    """
+    if form.for_programs:
+        from pgherd.client.results.document import document
+
+        data(_commands.complete_fixes(document(value)), form)
+    elif render is not None:
+        render(value)
 
 
 def data(value: Any, form: Format) -> None:

@@ -22,6 +22,7 @@ from pgherd.cli.arguments import (
 )
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
+from pgherd.cli.results import prints
 
 
 def create(  # noqa: PLR0913 - the parameters of a command are its options
@@ -143,6 +144,7 @@ def wake(
         wait_for(context, [name], timeout=timeout)
 
 
+@prints("views.rollouts:Rollout[]")
 def wait_for(
     context: typer.Context,
     names: Names = None,

@@ -8,11 +8,10 @@ from typing import Annotated
 
 import typer
 
+from pgherd.cli.arguments import Output
 from pgherd.cli.invocation import default_home
 from pgherd.cli.output import Format
 from pgherd.errors import LocalError
-
-Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.")]
 
 local = typer.Typer(help="Inspect or reset the local cluster.", no_args_is_help=True)
 

@@ -6,6 +6,7 @@ from typing import Annotated
 
 import typer
 
+from pgherd.cli.arguments import Output
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 
@@ -15,7 +16,6 @@ Files = Annotated[
 Config = Annotated[
     str, typer.Option("--config", help="File with the operator's configuration, an OperatorConfiguration or ConfigMap.")
 ]
-Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.")]
 Named = Annotated[
     str, typer.Option("--configuration", help="Live configuration: NAMESPACE/NAME or configmap/NAMESPACE/NAME.")
 ]
@@ -58,13 +58,6 @@ def explain(
         run(explain_.show_in_cluster(context.obj, cluster, path, output))
     else:
         explain_.show(path, config, output)
-
-
-def schema(kind: Annotated[str, typer.Argument(help="A kind, such as postgresql or PostgresDatabase.")]) -> None:
-    """Print the JSON Schema of a resource, for editors."""
-    from pgherd.cli.inspection import explain as explain_
-
-    explain_.schema(kind)
 
 
 def helm_values(
@@ -127,7 +120,7 @@ def convert(
 
 def add_to(app: typer.Typer) -> None:
     """Register the commands."""
-    for command in (render, validate, explain, schema):
+    for command in (render, validate, explain):
         app.command()(command)
     app.command("helm-values")(helm_values)
     app.add_typer(config, name="config")

@@ -6,10 +6,9 @@ from typing import Annotated
 
 import typer
 
+from pgherd.cli.arguments import Output
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
-
-Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.")]
 
 
 def operate(  # noqa: PLR0913 - the parameters of a command are its options

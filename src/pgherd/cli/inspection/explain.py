@@ -1,9 +1,7 @@
-"""``pgherd explain`` and ``pgherd schema``: documentation of fields and options, for users and editors."""
+"""``pgherd explain``: documentation of fields and options."""
 
 from __future__ import annotations
 
-import json
-import sys
 from collections.abc import Mapping
 from typing import Any
 
@@ -85,15 +83,3 @@ def _facts(explanation: Explanation) -> dict[str, Any]:
         "description": explanation.description,
         "fields": dict(explanation.fields),
     }
-
-
-def schema(kind: str) -> None:
-    """Print the JSON Schema of a resource. Raises PgherdError for an unknown kind."""
-    from pgherd.api.reference.docs import json_schema
-    from pgherd.api.reference.fields import schemas
-
-    for name, (_, names) in schemas().items():
-        if kind.lower() in names:
-            sys.stdout.write(json.dumps(json_schema(name), indent=2, ensure_ascii=False) + "\n")
-            return
-    raise PgherdError(f"unknown resource {kind}. Use one of {', '.join(schemas())}")
