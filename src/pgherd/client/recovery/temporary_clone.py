@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from pgarchive.history import Generation
+from pgarchive.locate import locate
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.objects import Object, at_path
 from pgherd.client.recovery import sizes
@@ -135,8 +137,14 @@ def expiry_annotations(until: datetime, *, is_ready: bool) -> dict[str, str]:
 
 
 def restore_cost(content: ArchiveContent, timestamp: datetime) -> RestoreCost | None:
-    """Estimate the cost of a restore. None if no backup precedes the target time."""
-    before = [backup for backup in content.backups if datetime.fromisoformat(backup["finished"]) <= timestamp]
+    """Estimate the cost of a restore. None if no backup of the data that served at that time precedes it."""
+    served = locate(content.history, timestamp) if content.history and content.history.switches else None
+    before = [
+        backup
+        for backup in content.backups
+        if datetime.fromisoformat(backup["finished"]) <= timestamp
+        and (served is None or (isinstance(served, Generation) and served.identifier == backup["systemIdentifier"]))
+    ]
     if not before:
         return None
     newest = max(before, key=lambda backup: datetime.fromisoformat(backup["finished"]))
