@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from localkube.node.environment import expand
-from pgherd.cli.recovery.restore import what_is_off
+from pgherd.client.recovery.copies import what_is_off
 from pgherd.client.recovery.spilo_copy import with_archive_variables, with_switches
 from pgherd.errors import PgherdError
 from tests.support.platform.clusters import manifest

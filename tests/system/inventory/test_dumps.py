@@ -15,8 +15,8 @@ from psycopg.conninfo import make_conninfo
 
 from pgarchive.store import open_store
 from pgherd.cli.dumps.dump import superuser_options, way_to_load, what_is_lost
-from pgherd.cli.recovery.restore import what_is_off
 from pgherd.cli.recovery.restore_from_dump import NOT_RESTORED
+from pgherd.client.recovery.copies import what_is_off
 from pgherd_instance.jobs.dumps import dump_files, dump_restore
 from pgherd_instance.jobs.one_database import dump, load
 from pgherd_instance.jobs.one_database.server import Server as Pod

@@ -16,13 +16,13 @@ from pgherd.cli.polling import on_interrupt
 from pgherd.client.objects import at_path, conditions_of
 from pgherd.client.operations import requests
 from pgherd.client.operations.long_transactions import long_transactions
+from pgherd.client.recovery.previous_data import kept_identifiers
 from pgherd.client.session import LightSession
 from pgherd.client.views.members import Members, read_members, readable
 from pgherd.client.views.overview import find
 from pgherd.conditions.names import ConditionType
 from pgherd.errors import Overloaded, PgherdError, Unreachable
 from pgherd.facts.objects.operations import PostgresOperation
-from pgherd.facts.reports.upgrades import read_previous_data
 from pgherd.fields.operation_kinds import KINDS
 from pgherd.kube.resources import POSTGRES_OPERATIONS
 from pgherd.plan.steps import describe_impact
@@ -75,7 +75,7 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
             # --yes accepts any loss. A script must not fail because a member has just reported its position.
             arguments["maxLag"] = "" if lag is None or request.yes else str(lag)
         if request.action == "Confirm" and "diverged" not in arguments:
-            arguments["identifier"] = _kept_identifiers(members)
+            arguments["identifier"] = kept_identifiers(members)
         manifest = await requests.operation_manifest(session, name, request.action, arguments)
         if request.dry_run:
             is_possible = await _preview(invocation, name, manifest)
@@ -122,12 +122,6 @@ async def _preview(invocation: Invocation, name: str, manifest: Mapping[str, Any
     if any(isinstance(step, PatchObject) and at_path(step.patch, "status.phase") == "Failed" for step in writes):
         raise PgherdError(f"{operation.spec.action} would fail")
     return does_something
-
-
-def _kept_identifiers(members: Members) -> str:
-    """Return the system identifiers of the previous data that exists while the user is asked."""
-    reports = filter(None, (read_previous_data(pod.metadata.annotations) for pod in members.pods))
-    return ",".join(sorted({report.identifier for report in reports} - {""}))
 
 
 def _loss(members: Members, to: str) -> tuple[str, int | None]:

@@ -19,6 +19,7 @@ from pgherd.cli.output import Format
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.objects import Object, conditions_of
+from pgherd.client.recovery.copies import copy_notes, left_out_notes, without_failing_parameters
 from pgherd.client.recovery.inherited import inherit
 from pgherd.client.recovery.newest_wal import resolve_time
 from pgherd.client.recovery.restore import (
@@ -27,18 +28,13 @@ from pgherd.client.recovery.restore import (
     upgrade_notes,
     with_archived_version,
     with_backup,
-    without_blamed,
 )
 from pgherd.client.recovery.spilo_copy import for_its_image, has_switches
 from pgherd.client.recovery.timestamps import read_recovery_time
 from pgherd.client.session import Session
-from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
-from pgherd.facts.databases.replication import COPY_SWITCHES
-from pgherd.fields.copies import EMPTY_UNLOGGED, NEW_PASSWORDS, NO_OTHER_PASSWORDS
 from pgherd.kube.resources import POSTGRESQLS
-from pgjobs.remote_access import CLEAR_PASSWORDS
 
 
 @dataclass(frozen=True)
@@ -55,36 +51,16 @@ class Restore:
 
 async def startable(session: Session, source: Object) -> tuple[Object, Sequence[str]]:
     """Drop and report parameters that keep PostgreSQL from starting. Returns the manifest and their names."""
-    name = source["metadata"]["name"]
-    rows = (await read_members(session, name)).rows
-    reason = "" if any(row.healthy for row in rows) else "; ".join(row.trouble for row in rows)
-    usable, left_out = without_blamed(source, reason)
-    for parameter in left_out:
-        output.note(f"spec.postgresql.parameters.{parameter} is left out: PostgreSQL of {name} does not start with it")
+    usable, left_out = await without_failing_parameters(session, source)
+    for note in left_out_notes(source, left_out):
+        output.note(note)
     return usable, left_out
-
-
-def what_is_off(copy: Object) -> str:
-    """Describe what a new copy starts without."""
-    name = copy["metadata"]["name"]
-    if has_switches(copy):
-        return (
-            f"{name} has none of its source's slots. It runs Spilo, so these parameters keep its subscriptions and "
-            f"the jobs of TimescaleDB and of pg_cron 1.6 or later off: {', '.join(COPY_SWITCHES)}. Other schedulers "
-            "run, and foreign tables and dblink reach the same servers as in the source. Before you remove the "
-            "parameters, disable the subscriptions, which name their source's slots"
-        )
-    return (
-        f"{name} has none of its source's slots, and starts with subscriptions, scheduled jobs, foreign tables and "
-        f"dblink off; pgherd status {name} lists them, and how to turn them on"
-    )
 
 
 def announce_copy(copy: Object) -> None:
     """Print what will differ from the source in a copy of its files."""
-    output.note(what_is_off(copy))
-    clears = not has_switches(copy) and any(one["name"] == CLEAR_PASSWORDS for one in copy["spec"].get("env") or ())
-    output.note(" ".join([EMPTY_UNLOGGED, NEW_PASSWORDS, *([NO_OTHER_PASSWORDS] if clears else [])]))
+    for note in copy_notes(copy):
+        output.note(note)
 
 
 async def report_copy(session: Session, name: str) -> None:

@@ -25,9 +25,9 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import Format
 from pgherd.cli.polling import is_ready, on_interrupt, report_until
-from pgherd.cli.recovery.restore import what_is_off
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.recovery.archive import archive_location
+from pgherd.client.recovery.copies import what_is_off
 from pgherd.client.recovery.inherited import inherit
 from pgherd.client.recovery.restore import beside
 from pgherd.client.recovery.spilo_copy import for_its_image

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
+from datetime import datetime
 
 from pgherd.cli import output
 from pgherd.cli.actions.operations import perform
@@ -10,17 +10,13 @@ from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.recovery.restore import startable
 from pgherd.client.manifests.edit import ManifestEdit
-from pgherd.client.recovery.archive import ArchiveContent, archive_content, locate_archive
 from pgherd.client.recovery.expiry import local_time
-from pgherd.client.recovery.newest_wal import resolve_time, restorable_with
-from pgherd.client.recovery.restore import require
+from pgherd.client.recovery.in_place import in_place_notes, restorable_in_place, restore_arguments
 from pgherd.client.recovery.timestamps import read_recovery_time
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.client.waiting import attempts
-from pgherd.errors import PgherdError
-from pgherd.fields.copies import EMPTY_UNLOGGED, NEW_SLOTS
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
 
 STARTS_WITHIN, PAUSE = 60.0, 1.0
@@ -32,20 +28,13 @@ async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_
     timestamp = read_recovery_time(at)
     async with invocation.session() as session:
         source = await find(session, name, for_backups=True)
-        timestamp = await resolve_time(session, name, timestamp)
-        when, arguments = "the end of the archive", {"at": at, **({"backup": backup} if backup else {})}
-        if isinstance(timestamp, datetime):
-            require_current_version(await archive_content(session, name), name, timestamp)
-            require(timestamp, await restorable_with(session, name, timestamp))
-            when, arguments["at"] = local_time(timestamp), timestamp.astimezone(UTC).isoformat()
+        timestamp = await restorable_in_place(session, name, timestamp)
+        when = local_time(timestamp) if isinstance(timestamp, datetime) else "the end of the archive"
+        arguments = restore_arguments(timestamp, backup)
         await perform(session, name, "Restore", {**arguments, "check": "true"})
         _, left_out = await startable(session, source)
-        output.note(f"Writes after {when} will not be in {name}. The replicas will be reinitialized.")
-        output.note(
-            f"The primary keeps the current data: pgherd restore {name} --back rolls back to it, --confirm deletes it."
-        )
-        output.note(f"Subscriptions will be disabled; pgherd status {name} then lists them, and how to resume them.")
-        output.note(f"{EMPTY_UNLOGGED} {NEW_SLOTS}")
+        for note in in_place_notes(name, when):
+            output.note(note)
         edit = ManifestEdit(session, source, {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}})
         if left_out:
             edit.announce(output.warn)
@@ -75,12 +64,3 @@ async def _wait_for_primary(edit: ManifestEdit) -> None:
 async def _has_primary(session: Session, name: str) -> bool:
     leader = (await read_members(session, name)).leader
     return leader is not None and leader.healthy
-
-
-def require_current_version(now: ArchiveContent, name: str, timestamp: datetime) -> None:
-    """Raise PgherdError for a time before an upgrade or before a rollback, which the current archive lacks."""
-    if (then := locate_archive(now, timestamp)) is not now:
-        # The version is unknown until the current archive has its first backup.
-        current = now.major or "its current version"
-        fix = "restore it to a new cluster, without --in-place"
-        raise PgherdError(f"at that time, {name} ran PostgreSQL {then.major}, not {current}. To fix: {fix}")

@@ -9,9 +9,9 @@ from psycopg.conninfo import conninfo_to_dict
 
 from pgarchive.history import Generation, History, SwitchKind
 from pgherd.cli.recovery.backups import backup_notes
-from pgherd.cli.recovery.restore_in_place import require_current_version
 from pgherd.client.queries import conninfo
 from pgherd.client.recovery.archive import ArchiveContent, Window, as_windows, locate_archive
+from pgherd.client.recovery.in_place import require_current_version
 from pgherd.client.recovery.lost_database import longer, renamed
 from pgherd.client.recovery.newest_wal import reaches
 from pgherd.client.recovery.restore import (
@@ -235,6 +235,23 @@ def test_the_cost_of_a_temporary_clone_is_shown_first() -> None:
     found = restore_cost(content, TARGET_TIME)
     assert found == RestoreCost(stored=20, data=30, replayed=timedelta(hours=1, minutes=57, seconds=40), seconds=90)
     assert restore_cost(content, TARGET_TIME.replace(hour=0)) is None
+
+
+def test_a_restore_after_a_rollback_starts_from_no_backup_of_the_abandoned_data() -> None:
+    def at(hour: int) -> datetime:
+        return TARGET_TIME.replace(hour=hour, minute=0, second=0)
+
+    kept, abandoned = Generation("1", 18), Generation("2", 18)
+    history = History.begin(kept, at(0)).after(SwitchKind.RESTORE, kept, abandoned, at(2))
+    history = history.after(SwitchKind.ROLLBACK, abandoned, kept, at(4))
+    common = {"parent": None, "compressedSize": 10, "uncompressedSize": 25, "dataSize": 25}
+    backups = [
+        {"name": name, "finished": at(hour).isoformat(), "systemIdentifier": name, **common}
+        for name, hour in (("1", 1), ("2", 3))
+    ]
+    cost = restore_cost(ArchiveContent(backups, [], history=history), at(5))
+    assert cost is not None
+    assert cost.replayed == at(5) - at(1)
 
 
 def test_statements_about_a_database_are_for_its_new_name() -> None:
