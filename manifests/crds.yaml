@@ -2195,6 +2195,25 @@ spec:
                     *$
                 description: 'When version upgrades and switchovers for node drains may happen, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`,
                   both ends included, not across midnight. A list with entries replaces the one of the operator configuration.'
+              masking:
+                type: object
+                additionalProperties:
+                  type: object
+                  properties:
+                    receivers:
+                      type: array
+                      items:
+                        type: string
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?/[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      description: Clusters that may keep a template of this database, as `NAMESPACE/NAME`. Removing one drops
+                        its template and all of its branches.
+                    tables:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                      description: '`SCHEMA.TABLE` to `empty`, or to a rule for each column: `keep`, `remove`, `hash`, `email`,
+                        `name`, `digits`, `year`, `{value: X}` or `{sql: EXPRESSION}`. `pgherd masking` drafts them.'
+                description: Database name to the rules for its masked copies, and the clusters that may receive them. Needs
+                  PostgreSQL 15.
               masterNodePort:
                 type: integer
                 format: int32

@@ -28,6 +28,8 @@ PROTOCOL_TAG, PROTOCOL = "protocol", 1
 """Each member publishes this number as a Patroni tag. Raise it if earlier images must not get today's jobs."""
 UPGRADE, RESTORE, ROLLBACK, COPY, TRANSFER = "upgrade", "restore", "rollback", "copy", "transfer"
 """Kinds of jobs. ``copy`` gives a replica the new version during a logical upgrade."""
+REFRESH, CHECK_MASKING = "refresh", "check-masking"
+"""The job that fills a template with masked rows, and its query (:mod:`pgjobs.masking.protocol`)."""
 DELETE_PREVIOUS_DATA, NAME_DATA = "delete-previous-data", "name-data"
 CHECK_TRANSFER, COMPARE_TRANSFER, ABANDON_TRANSFER = "check-transfer", "compare-transfer", "abandon-transfer"
 READ_TRANSFER, FIND_TRANSFER = "read-transfer", "find-transfer"

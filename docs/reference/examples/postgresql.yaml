@@ -433,6 +433,16 @@ spec:
   # `Ddd:HH:MM-HH:MM`, both ends included, not across midnight. A list with entries replaces the one
   # of the operator configuration.
   maintenanceWindows: ["Sat:02:00-04:00"]
+  # Database name to the rules for its masked copies, and the clusters that may receive them. Needs
+  # PostgreSQL 15.
+  masking:
+    example:
+      # Clusters that may keep a template of this database, as `NAMESPACE/NAME`. Removing one drops
+      # its template and all of its branches.
+      receivers: ["preview/acid-preview"]
+      # `SCHEMA.TABLE` to `empty`, or to a rule for each column: `keep`, `remove`, `hash`, `email`,
+      # `name`, `digits`, `year`, `{value: X}` or `{sql: EXPRESSION}`. `pgherd masking` drafts them.
+      tables: {"public.customers": {"email": "email", "notes": "remove"}, "public.audit_log": "empty"}
   # Node port of the master service. Applies only when the manifest itself sets
   # `enableMasterNodePort`.
   masterNodePort: 1

@@ -88,6 +88,10 @@ spec:
       schemas: {data: {}, history: {defaultRoles: true, defaultUsers: false}}
       secretNamespace: appspace
       defaultSchema: public
+  masking:
+    shop:
+      receivers: [preview/acid-preview]
+      tables: {public.customers: {email: email, city: {value: Berlin}}, public.audit_log: empty}
   tenants:
     namespaces: [wiki, git]
     maxPerNamespace: 3

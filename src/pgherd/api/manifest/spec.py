@@ -27,6 +27,7 @@ from pgherd.api.manifest.embedded import (
 )
 from pgherd.api.manifest.extensions import Extension
 from pgherd.api.manifest.fields import MaintenanceWindow, Roles
+from pgherd.api.manifest.masking import DatabaseMasking
 from pgherd.api.manifest.pooler import ConnectionPooler
 from pgherd.api.manifest.server import ClientCertificate, Patroni, Server, Tls
 from pgherd.api.manifest.services import AdditionalService
@@ -170,6 +171,8 @@ class PostgresqlSpec(ApiModel):
     """When version upgrades and switchovers for node drains may happen, in UTC: `HH:MM-HH:MM` or `Ddd:HH:MM-HH:MM`,
     both ends included, not across midnight. A list with entries replaces the one of the operator configuration.
     """
+    masking: Annotated[dict[str, DatabaseMasking], WithoutNulls] | None = None
+    """Database name to the rules for its masked copies, and the clusters that may receive them. Needs PostgreSQL 15."""
     master_node_port: Int32 | None = Field(default=None, alias="masterNodePort")
     """Node port of the master service. Applies only when the manifest itself sets `enableMasterNodePort`."""
     master_pooler_node_port: Int32 | None = Field(default=None, alias="masterPoolerNodePort")

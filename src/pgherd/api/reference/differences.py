@@ -220,6 +220,13 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {},
     ),
     Difference(
+        r"spec\.masking\b.*",
+        "not available",
+        "available, off by default",
+        "teams need realistic test data without the personal data of production",
+        {},
+    ),
+    Difference(
         r"spec\.(additionalServices|backup|clientCertificates|databaseOptions|spreadMembers|standby\.(delay|stop_at)"
         r"|deletionProtection|tenants|userOptions|preparedDatabases.*\.defaultSchema)\b.*",
         "not available, or only through variables and manual steps",

@@ -72,6 +72,8 @@ EXAMPLES: Mapping[str, Any] = {
     "spec.lcCtype": "C.UTF-8",
     "spec.locale": "de_DE.UTF-8",
     "spec.secretKeys": {"DATABASE_URL": "uri"},
+    "spec.masking.receivers": ["preview/acid-preview"],
+    "spec.masking.tables": {"public.customers": {"email": "email", "notes": "remove"}, "public.audit_log": "empty"},
     "spec.secretName": "example-db",
     "spec.tenants.assign": {"forge": "wiki/main"},
     "spec.tenants.connectionLimit": 50,

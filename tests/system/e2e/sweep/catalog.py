@@ -31,6 +31,7 @@ EXEMPT = {
         streams.tables.recoveryEventType
     """,
     "it only limits what a PostgresDatabase may list": "tenants.extensions",
+    "only a refresh or a masked dump reads it": "masking.receivers masking.tables",
     "it only places a Secret": "preparedDatabases.secretNamespace",
 }
 """Reason → the fields that reach no pod and no server. There are no patterns, which would also match a new field."""
