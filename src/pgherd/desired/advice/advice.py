@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from pgherd.desired.advice import backups, databases, inheritance, manifest, parameters, pods, slots
+from pgherd.desired.advice import backups, databases, inheritance, manifest, masking, parameters, pods, slots
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.errors import ManifestError
@@ -27,6 +27,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[FieldWarning]], ...] = (
     databases.streams,
     databases.pooler,
     databases.tenants,
+    masking.masking,
     pods.resources,
     pods.memory,
     pods.volumes,
