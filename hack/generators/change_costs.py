@@ -43,6 +43,7 @@ LATER: Mapping[str, Cost] = {
     "spec.walVolume": Cost.ROLLING_UPDATE,
     **{f"spec.walVolume.{field}": Cost.NOTHING for field in ("size", "maxSize", "storageClass")},
     "spec.streams": Cost.RELOAD_OR_RESTART,
+    "spec.connectionPooler.resources": Cost.POOLER,
     "major_version_upgrade": Cost.UPGRADE,
 }
 """Costs that a comparison of objects cannot show, because they come from an operation or depend on the value."""

@@ -87,9 +87,11 @@ class Durations:
 
     def pause_of(self, step: Step) -> float:
         """Return the seconds for which the step pauses writes."""
-        if not step.impact.pauses_writes:
-            return 0.0
-        kind, whole = _kind(step), self.seconds_of(step)
+        return self.pause_of_kind(_kind(step)) if step.impact.pauses_writes else 0.0
+
+    def pause_of_kind(self, kind: str) -> float:
+        """Return the pause of a kind of step that pauses writes, in seconds."""
+        whole = self.of_kind(kind)
         return self.pauses.get(kind, min(PAUSES.get(kind, whole), whole))
 
 

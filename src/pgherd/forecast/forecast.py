@@ -9,9 +9,10 @@ If a plan only waits, the model's clock advances: first by a minute, then to the
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
+from enum import Enum, auto
 
 import msgspec
 
@@ -34,9 +35,9 @@ from pgherd.plan.disturbance import Pass
 from pgherd.plan.leadership.candidates import maximum_lag
 from pgherd.plan.members.resize import ResizePod
 from pgherd.plan.members.rolling_update import trouble_of
-from pgherd.plan.operations.steps import is_bookkeeping
+from pgherd.plan.operations.steps import StartUpgrade, is_bookkeeping
 from pgherd.plan.pair.observation import role_change, source_name
-from pgherd.plan.plan import Blocked, Plan
+from pgherd.plan.plan import ROLE, Blocked, Plan
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.steps import Apply, Impact, Step, Wait
 from pgjobs.remote_access import CLEAR_PASSWORDS
@@ -47,6 +48,9 @@ AFTER_OPERATIONS = ("restarts", "rolling update")
 """Concerns that wait while an operation changes the leader or restarts a member."""
 
 COSTS_A_COPY = (Impact.RESTART_REPLICA, Impact.STOP_WRITES, Impact.RESTART_PRIMARY, Impact.SWITCHOVER)
+MAY_PAUSE = ("discovery", "node drain", "pods", "resize", "template check", "transfers", ROLE, *AFTER_OPERATIONS)
+"""Concerns whose held-back changes can restart the primary or move the lead."""
+UPGRADES, POOLERS = "version", "poolers"
 
 
 @dataclass(frozen=True)
@@ -67,6 +71,25 @@ class ForecastStep:
     begins: datetime | None = None
 
 
+class Members(Enum):
+    """The state of the members before a change, and after one that has no step that stops them."""
+
+    RUN = auto()
+    START = auto()
+    STAY_STOPPED = auto()
+    UNKNOWN = auto()
+    """The forecast may lack steps that disturb clients."""
+
+
+@dataclass(frozen=True)
+class Later:
+    """The ``changes`` that are held back, and their worst ``impact``. ``pause`` is in seconds; 0 if it is not known."""
+
+    changes: tuple[str, ...] = ()
+    impact: Impact = Impact.NONE
+    pause: float = 0.0
+
+
 @dataclass(frozen=True)
 class Forecast:
     """The predicted steps, in order.
@@ -79,6 +102,14 @@ class Forecast:
     blocked: tuple[Blocked, ...] = ()
     unforeseen: tuple[str, ...] = ()
     first_data: tuple[str, ...] = ()
+    members: Members = Members.RUN
+    later: Later = Later()
+    failures: Mapping[str, str] = field(default_factory=dict)
+    """The message of each operation that has failed by the end."""
+    refusal: str = ""
+    """Why the previewed request would have no effect."""
+    dropped_tenants: int = 0
+    """Number of tenants whose database is dropped. Their steps are planned elsewhere."""
 
     @property
     def changes(self) -> tuple[ForecastStep, ...]:
@@ -129,7 +160,9 @@ def until_settled(
     steps: list[ForecastStep] = []
     estimates = estimates_of([one.member for one in world.observed.instances if one.member])
     measured = measured.at_least(estimates)
-    unforeseen = [*_unknown(world.observed), *_unknown_demotion(world)]
+    begin, demotion = world.observed, _unknown_demotion(world)
+    unforeseen = [*_unknown(begin), *demotion]
+    is_known = not demotion and not (begin.instances and isinstance(begin.patroni, Unknown))
     waiting = _Waiting(_unhealthy(world.observed))
     world.observed = _begun(world.observed, world.now)
     finish_migrations(world)
@@ -160,7 +193,41 @@ def until_settled(
             break
     else:
         unforeseen.append(f"the forecast does not converge; after {PASSES} passes the next step is: {_next(plan)}")
-    return Forecast(tuple(steps), (*waiting.blocked, *_pending_operations(world.observed)), tuple(unforeseen))
+        is_known = False
+    return Forecast(
+        tuple(steps),
+        (*waiting.blocked, *_pending_operations(world.observed)),
+        tuple(unforeseen),
+        members=_members(begin, world.observed) if is_known and not plan.faults else Members.UNKNOWN,
+        later=_later(world, waiting, measured),
+        failures=_failures(world.observed),
+    )
+
+
+def _members(begin: Observed, end: Observed) -> Members:
+    if begin.instances:
+        return Members.RUN
+    return Members.START if end.instances else Members.STAY_STOPPED
+
+
+def _failures(observed: Observed) -> dict[str, str]:
+    failed = (one for one in observed.operations or () if one.status.phase == Phase.FAILED)
+    return {operation.metadata.name: operation.status.message for operation in failed}
+
+
+def _later(world: World, waiting: _Waiting, measured: Durations) -> Later:
+    """Estimate the effect of what is held back. Its steps cannot be planned while the obstacle exists."""
+    settings = (fault.path for fault in world.context.verdicts.refused_settings)
+    held = (*waiting.blocked, *_pending_operations(world.observed))
+    changes = tuple(dict.fromkeys((*(item.what for item in held), *settings)))
+    pending = [one for one in world.observed.operations or () if one.status.phase == Phase.PENDING]
+    if changes and world.cluster.stops and world.observed.instances:
+        return Later(changes, Impact.NO_MEMBERS)
+    if UPGRADES in waiting.concerns:
+        return Later(changes, Impact.RESTART_PRIMARY, measured.pause_of_kind(StartUpgrade.__name__))
+    if waiting.concerns.intersection(MAY_PAUSE) or any(one.kind.disturbs for one in pending):
+        return Later(changes, Impact.RESTART_PRIMARY)
+    return Later(changes, Impact.POOLER if POOLERS in waiting.concerns else Impact.NONE)
 
 
 @dataclass
@@ -176,6 +243,8 @@ class _Waiting:
     reasons: dict[str, dict[str, None]] = field(default_factory=dict)
     begins: datetime | None = None
     blocked: tuple[Blocked, ...] = ()
+    concerns: frozenset[str] = frozenset()
+    """The concerns of ``blocked``."""
     rested: bool = False
     in_vain: bool = False
 
@@ -206,6 +275,7 @@ class _Waiting:
         times = [blocked.seconds for blocked in plan.blocked if blocked.seconds is not None]
         if not self.in_vain:
             self.blocked = plan.blocked
+            self.concerns = frozenset(section.concern for section in plan.sections if section.blocked)
         if self.in_vain or not times:
             return False
         world.now += timedelta(seconds=min(times))

@@ -9,17 +9,10 @@ from typing import Any
 from pgherd.client.views.preview import ClusterPreview
 from pgherd.facts.key import Key
 from pgherd.facts.verdicts import Outcome, Scope, Verdicts
-from pgherd.forecast.durations import roughly
-from pgherd.forecast.forecast import Forecast, ForecastStep
+from pgherd.forecast.forecast import ForecastStep
 from pgherd.plan.leadership.election import GrantLead
 from pgherd.plan.operations.steps import Failover, ForOperation
 from pgherd.plan.steps import Impact, Step, Switchover
-
-_OUTAGES = {
-    Impact.NO_MEMBERS: "The database stops.",
-    Impact.NO_STANDBY: "Writes stop until there is a second member.",
-    Impact.READ_ONLY: "The database becomes read-only.",
-}
 
 SHORTEST = 0.8
 """Minimum width of a bar, in percent."""
@@ -37,7 +30,8 @@ def forecast_view(key: Key, ahead: ClusterPreview) -> dict[str, Any]:
         "forecast": ahead.forecast,
         "lanes": lanes(steps, members, leader.name if leader else ""),
         "caveats": tuple(_caveats(ahead)),
-        "promise": promise(ahead.forecast),
+        "promise": ahead.headline,
+        "refused": ahead.forecast.refusal,
         "at_once": ahead.at_once,
         "begins": min((item.begins for item in steps if item.begins), default=None),
     }
@@ -50,23 +44,6 @@ def _caveats(ahead: ClusterPreview) -> Iterator[str]:
     yield from (f"warning: {fault}" for fault in verdicts.faults(Scope.SETTING, Outcome.PASSED))
     yield from (f"not tried: {sentence}" for sentence in ahead.untried)
     yield from (f"not seen: {sentence}" for sentence in (*ahead.blind, *ahead.forecast.unforeseen))
-
-
-def promise(forecast: Forecast) -> str:
-    """Summarise the client impact in two sentences at most."""
-    pauses = sum(item.step.impact.pauses_writes for item in forecast.steps)
-    lost = [item.step for item in forecast.steps if item.step.impact is Impact.DESTROY]
-    writes = f"Writes pause {_times(pauses)}, for {roughly(forecast.write_pause)}."
-    if not forecast.steps:
-        return "Nothing to do." if not forecast.blocked else "Nothing can be done now."
-    first = writes if pauses else "Writes will not pause."
-    impacts = {item.step.impact for item in forecast.steps}
-    first = next((sentence for impact, sentence in _OUTAGES.items() if impact in impacts), first)
-    return f"{first} {'Data is deleted.' if lost else 'Nothing is deleted.'}"
-
-
-def _times(count: int) -> str:
-    return {1: "once", 2: "twice"}.get(count, f"{count} times")
 
 
 @dataclass(frozen=True)

@@ -13,10 +13,11 @@ import yaml
 
 from pgherd.fields.stops import stop_of
 from pgherd.forecast.forecast import forecast
+from pgherd.forecast.headline import headline
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.access import Access
 from pgherd.ui.application import application
-from pgherd.ui.forecast_view import lanes, promise
+from pgherd.ui.forecast_view import lanes
 from tests.pgherd.cli.conftest import cluster, server
 from tests.pgherd.cli.servers import ROOT, Server
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, make_cluster
@@ -89,7 +90,7 @@ async def test_commands_name_the_start(server: Server, state: str) -> None:
 def test_the_forecast_says_that_the_database_stops(state: str) -> None:
     running = make_cluster([LEADER, REPLICA], spec=STOPS[state], was={"numberOfInstances": 2})
     ahead = forecast(running.observed, running.config, NOW)
-    assert promise(ahead) == "The database stops. Nothing is deleted."
+    assert headline(ahead) == "The database stops. Nothing is deleted."
     drawn = lanes(ahead.steps, ["acid-demo-0", "acid-demo-1"], "acid-demo-0")
     assert drawn is not None
     assert [bar.label for bar in drawn.lanes[-1].bars] == ["writes stop"]

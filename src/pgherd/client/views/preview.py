@@ -29,7 +29,7 @@ from pgherd.client.views.source_objects import fill_followers, fill_partner, fil
 from pgherd.client.views.untried import untried
 from pgherd.conditions.details import details_of
 from pgherd.desired.databases.secrets import role_secrets
-from pgherd.errors import Forbidden, NotFound
+from pgherd.errors import Forbidden, ManifestError, NotFound
 from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.key import Key
 from pgherd.facts.objects import decoding
@@ -39,7 +39,8 @@ from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.durations import Durations
-from pgherd.forecast.forecast import Forecast, forecast
+from pgherd.forecast.forecast import Forecast, ForecastStep, forecast
+from pgherd.forecast.headline import headline
 from pgherd.history.durations import measured, pauses
 from pgherd.history.edits import contents_of, creation_of, edits_between
 from pgherd.history.intent import of_edit
@@ -64,6 +65,7 @@ from pgherd.observe.databases import Databases
 from pgherd.observe.manifest import read_status
 from pgherd.observe.observer import Observer
 from pgherd.observe.trials import Trials
+from pgherd.plan.tenants.warnings import DESTROYS_TENANT
 from pgherd.plan.windows import OPEN_FOR, with_open_window
 from pgherd.planning.passes import PlannedPass, is_deleting, plan_pass, plan_tear_down
 from pgherd.planning.passes import session as http_session
@@ -113,6 +115,11 @@ class ClusterPreview:
     """The edits of the manifest, in the words that the history will use."""
     ends_protection: bool = False
     """True if the edit turns ``spec.deletionProtection`` off."""
+
+    @property
+    def headline(self) -> str:
+        """The effect on clients and data, in a few sentences."""
+        return headline(self.forecast)
 
     @property
     def untried(self) -> list[str]:
@@ -170,15 +177,36 @@ async def preview_cluster(
     lacking = (*outside.unknown, *_not_read(planned, unread))
     blind = (*lacking, *_not_reached(result))
     if planned.context is None:
-        return ClusterPreview(planned, config, settings.source, Forecast(()), blind, None, lacking)
+        return ClusterPreview(planned, config, settings.source, _unsimulated(planned), blind, None, lacking)
     history = caches.get(CONFIG_MAPS, key.namespace, history_of(key.name))
     entries = load(history.data).entries if history is not None else ()
     durations = Durations(measured(entries), pauses(entries))
     ahead = forecast(result, config, now, durations)
     at_once = _at_once(ahead, partial(forecast, config=config, now=now, measured=durations), result, now)
     edits, ends_protection = await _edits(session, resource, scenario)
+    dropped = sum(warning.reason == DESTROYS_TENANT for warning in planned.advice)
+    ahead = replace(ahead, refusal=await _refusal(session, planned, ahead, scenario), dropped_tenants=dropped)
     intent = tuple(map(of_edit, edits))
     return ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking, intent, ends_protection)
+
+
+def _unsimulated(planned: PlannedPass) -> Forecast:
+    """Return the steps of one pass, for a cluster that is being deleted or has an invalid manifest."""
+    manifest = planned.observed.manifest
+    steps = tuple(ForecastStep(1, "", step) for step in planned.plan.effects)
+    return Forecast(steps, refusal="; ".join(map(str, manifest.faults)) if isinstance(manifest, ManifestError) else "")
+
+
+async def _refusal(session: Session, planned: PlannedPass, ahead: Forecast, scenario: Scenario) -> str:
+    """Return why the scenario's operation fails, or why the version that it sets is ignored; otherwise empty."""
+    if scenario.operation is not None:
+        return ahead.failures.get(scenario.operation.metadata.name, "")
+    held = next((warning.fault for warning in planned.advice if warning.reason == "VersionHeld"), None)
+    if held is None or planned.observed.resource is None:
+        return ""
+    stored = await session.kube.find(POSTGRESQLS.at(*planned.observed.key))
+    versions = {str(fields(one.spec)["postgresql"]["version"]) for one in (planned.observed.resource, stored) if one}
+    return str(held) if len(versions) > 1 else ""
 
 
 async def _edits(session: Session, edited: PostgresqlResource, scenario: Scenario) -> tuple[tuple[Edit, ...], bool]:

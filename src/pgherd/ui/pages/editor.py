@@ -20,7 +20,7 @@ from pgherd.errors import ManifestError, PgherdError
 from pgherd.facts.key import Key
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.change_preview import Draft, changes, compared, editable, read
-from pgherd.ui.forecast_view import forecast_view, promise
+from pgherd.ui.forecast_view import forecast_view
 from pgherd.ui.form_fields import groups_of, submitted
 from pgherd.ui.merge import Rebased, rebase
 from pgherd.ui.page_request import Page, PageRequest, address, go_to
@@ -151,7 +151,7 @@ async def _consequence(request: PageRequest, draft: Draft, resource: Object | No
     ahead: ClusterPreview = await preview_cluster(
         request.session, request.key.name, "", Scenario(patch={"spec": patch})
     )
-    return " ".join((promise(ahead.forecast), *(f"Not seen: {sentence}." for sentence in ahead.unread)))
+    return " ".join((ahead.headline, *(f"Not seen: {sentence}." for sentence in ahead.unread)))
 
 
 def _rebased(draft: Draft, resource: Object) -> Rebased:
