@@ -3133,6 +3133,69 @@ spec:
                     keepsLogin:
                       type: boolean
                       description: True if only an explicit spec.removal ends the login.
+              audit:
+                type: object
+                description: The facts of pgherd get --audit.
+                properties:
+                  versions:
+                    type: array
+                    items: &id027
+                      type: string
+                    description: Minor versions that the members run.
+                  images:
+                    type: array
+                    items: *id027
+                    description: Images that the members run.
+                  lastBackup:
+                    type: string
+                    format: date-time
+                    description: End of the newest base backup.
+                  lastProof:
+                    type: string
+                    format: date-time
+                    description: End of the last successful restore test.
+                  nextExpiry:
+                    type: object
+                    description: The certificate, key or password that expires first.
+                    properties:
+                      kind:
+                        type: string
+                        description: Certificate, Key or Password.
+                      subject:
+                        type: string
+                        description: Its role; empty if it is the cluster's.
+                      at:
+                        type: string
+                        format: date-time
+                        description: Time of the expiry.
+                  undeclaredSuperusers:
+                    type: array
+                    items: *id027
+                    description: Superusers that are not declared as such.
+                  disk:
+                    type: object
+                    properties: &id028
+                      usedBytes:
+                        type: integer
+                        format: int64
+                        description: In steps of 5 % of the request.
+                      requestedBytes:
+                        type: integer
+                        format: int64
+                        description: The member's request.
+                    description: The fullest data volume.
+                  walDisk:
+                    type: object
+                    properties: *id028
+                    description: The fullest WAL volume.
+                  memory:
+                    type: object
+                    properties: *id028
+                    description: The member that uses most of its memory request.
+                  unknown:
+                    type: array
+                    items: *id027
+                    description: The fields above that could not be read completely.
               lastChange:
                 type: object
                 description: The last change of the manifest. Problems that began with it name its fields.

@@ -143,7 +143,7 @@ class State(Struct):
     ``connection_limit`` excludes reserved connections. ``oldest`` holds the oldest snapshot. ``locks`` are the sessions
     that block or are blocked. ``cpu_limit`` and ``memory_limit`` are 0 without a limit. ``horizon`` is present if it is
     older than any session's snapshot. ``activity`` is read only for databases with a suspect statement. The bytes of
-    the volume and of all databases are 0 if they are not known.
+    the volume, of all databases and of the memory in use are 0 if they are not known.
     """
 
     primary: bool = True
@@ -164,6 +164,7 @@ class State(Struct):
     volume_size: int = 0
     volume_used: int = 0
     data_size: int = 0
+    memory_used: int = 0
 
     @property
     def connected(self) -> int:

@@ -13,12 +13,11 @@ from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS, Ref
-from pgherd.plan.children.server_certificate import RENEWED, MakeCertificate
+from pgherd.plan.children.server_certificate import RENEWED, VALID, MakeCertificate
 from pgherd.plan.steps import Manifest
 from pgjobs.keys import CERTIFICATE_HOSTS, RENEW_AFTER
 from pgjobs.values import format_time
 
-VALID = timedelta(days=90)
 AUTHORITY_VALID = timedelta(days=3650)
 
 

@@ -95,6 +95,39 @@ _TENANTS = {
         },
     },
 }
+_TEXTS = {"type": "array", "items": {"type": "string"}}
+_TIME = {"type": "string", "format": "date-time"}
+_USE = {
+    "type": "object",
+    "properties": {
+        "usedBytes": {"type": "integer", "format": "int64", "description": "In steps of 5 % of the request."},
+        "requestedBytes": {"type": "integer", "format": "int64", "description": "The member's request."},
+    },
+}
+_AUDIT = {
+    "type": "object",
+    "description": "The facts of pgherd get --audit.",
+    "properties": {
+        "versions": {**_TEXTS, "description": "Minor versions that the members run."},
+        "images": {**_TEXTS, "description": "Images that the members run."},
+        "lastBackup": {**_TIME, "description": "End of the newest base backup."},
+        "lastProof": {**_TIME, "description": "End of the last successful restore test."},
+        "nextExpiry": {
+            "type": "object",
+            "description": "The certificate, key or password that expires first.",
+            "properties": {
+                "kind": {"type": "string", "description": "Certificate, Key or Password."},
+                "subject": {"type": "string", "description": "Its role; empty if it is the cluster's."},
+                "at": {**_TIME, "description": "Time of the expiry."},
+            },
+        },
+        "undeclaredSuperusers": {**_TEXTS, "description": "Superusers that are not declared as such."},
+        "disk": {**_USE, "description": "The fullest data volume."},
+        "walDisk": {**_USE, "description": "The fullest WAL volume."},
+        "memory": {**_USE, "description": "The member that uses most of its memory request."},
+        "unknown": {**_TEXTS, "description": "The fields above that could not be read completely."},
+    },
+}
 _NOT_SEEN = {
     "reason": "WaitingForCluster",
     "message": "no operator has reported on this object. One must watch both its namespace and its cluster's",
@@ -181,6 +214,7 @@ def postgresql_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
         },
         tuning=_TUNING,
         tenants=_TENANTS,
+        audit=_AUDIT,
         lastChange={
             "type": "object",
             "description": "The last change of the manifest. Problems that began with it name its fields.",

@@ -38,7 +38,10 @@ def _pod(old: Pod, new: Pod) -> bool:
 
 
 def _member(annotations: Mapping[str, str]) -> dict[str, Any]:
-    """Return the annotations without the WAL positions in Patroni's ``status``, and without the figures for users."""
+    """Return the annotations without the WAL positions in Patroni's ``status``, and without the figures for users.
+
+    It only counts whether the size and the memory are known. The audit gets their later values with the next pass.
+    """
     status = annotations.get("status")
     if status is None:
         return dict(annotations)
@@ -50,6 +53,8 @@ def _member(annotations: Mapping[str, str]) -> dict[str, Any]:
         member = {key: value for key, value in member.items() if key not in POSITIONS}
         if isinstance(tags := member.get("tags"), dict):
             member["tags"] = {name: tag for name, tag in tags.items() if name != USAGE}
+            figures = tags.get(USAGE)
+            member[USAGE] = [isinstance(figures, dict) and bool(figures.get(name)) for name in ("size", "memory")]
     return {**annotations, "status": member}
 
 

@@ -87,7 +87,7 @@ class Recorder:
             frame.state = State(last.primary, last.started, locks=frame.state.locks, work_mem=last.work_mem)
         state = frame.state
         state.cpus, state.cpu_limit = len(os.sched_getaffinity(0)), self._group.cpu_limit()
-        state.memory_limit = self._group.memory_limit()
+        state.memory_limit, state.memory_used = self._group.memory_limit(), self._group.memory_used()
         state.data_size = sum(self._sizes.values())
         with contextlib.suppress(OSError):
             volume = disk_space.measure(self._lasting.parent)

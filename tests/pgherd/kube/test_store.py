@@ -126,6 +126,12 @@ def test_the_position_of_a_member_triggers_nothing(change: dict[str, Any], matte
     assert told(PODS, before, after) is matters
 
 
+@pytest.mark.parametrize(("before", "matters"), [(0, True), (100, False)])
+def test_only_the_first_size_of_a_member_triggers_a_pass(before: int, matters: bool) -> None:
+    statuses = (MEMBER | {"tags": {"usage": {"load": 0, "size": size}}} for size in (before, 200))
+    assert told(PODS, *({"annotations": {"status": json.dumps(status)}} for status in statuses)) is matters
+
+
 @pytest.mark.parametrize(("tag", "matters"), [("usage", False), ("slow", True)])
 def test_the_size_and_load_of_a_member_trigger_nothing(tag: str, matters: bool) -> None:
     statuses = (MEMBER | {"tags": {"volume": {"used": 3}} | tags} for tags in ({}, {tag: {"load": 2}}))

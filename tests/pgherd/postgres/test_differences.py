@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from pgherd.plan.databases.differences import catalog_differences
+from pgherd.plan.databases.differences import catalog_differences, risks
 from pgherd.postgres.catalogs import read_catalogs
 from pgherd.postgres.connection import Connection
+from pgjobs.values import format_time
 from tests.pgherd.plan.worlds import LEADER, make_cluster
 
 SPEC = {
@@ -64,3 +66,26 @@ async def test_differences_are_named_with_their_cure(tulips: Connection) -> None
         "role steward has NOINHERIT, SUPERUSER, which the manifest does not give it. "
         "To fix: add inherit, nosuperuser to spec.users.steward"
     ]
+
+
+async def test_a_further_superuser_and_a_password_that_expires_soon_are_named(tulips: Connection) -> None:
+    context = make_cluster([LEADER], spec={**SPEC, "users": {"steward": ["superuser"], "till-1": []}}).context
+
+    async def after(statement: str) -> list[str]:
+        await tulips.execute(statement.encode())
+        catalogs = await read_catalogs(tulips, ["postgres", *SPEC["users"]])
+        return list(risks(context, catalogs, datetime.now(UTC)))
+
+    in_days = {days: format_time(datetime.now(UTC) + timedelta(days=days)) for days in (6, 8)}
+    assert await after(f"ALTER ROLE steward SUPERUSER VALID UNTIL '{in_days[8]}'") == []
+    changes = {
+        'CREATE ROLE "a contractor" LOGIN SUPERUSER': "role a contractor is a superuser, but the manifest does not",
+        f"ALTER ROLE steward VALID UNTIL '{in_days[6]}'": f"the password of role steward expires at {in_days[6]}.",
+    }
+    try:
+        for statement, beginning in changes.items():
+            (said,) = await after(statement)
+            assert said.startswith(beginning)
+            assert await after(said.rpartition(": ")[2]) == []
+    finally:
+        await tulips.execute('DROP ROLE IF EXISTS "a contractor"')

@@ -40,10 +40,27 @@ def test_it_follows_a_new_load_at_most_once_a_minute(tmp_path: Path) -> None:
 
     changes = published(tmp_path, 1800, frame)
     times = list(changes)
-    assert changes[10] == {"load": 1, "size": 2**30, "cpus": 2}
+    assert changes[10] == {"load": 1, "size": 2**30, "cpus": 2, "memory": 0}
     assert times[1] == 610
     assert min(later - earlier for earlier, later in pairwise(times)) >= 60
     assert 16 <= changes[times[-1]]["load"] <= 20
+
+
+def test_the_memory_ignores_noise_and_follows_growth(tmp_path: Path) -> None:
+    noise = random.Random(1)
+
+    def frame(end: int) -> Frame:
+        memory = (400 if end > 1800 else 200) + noise.randint(-15, 15)
+        return Frame(end, 10, state=State(data_size=2**30, memory_used=memory * 2**20))
+
+    changes = {end: tag["memory"] / 2**20 for end, tag in published(tmp_path, 3600, frame).items()}
+    assert [end for end in changes if end <= 1800 or end > 1800 + usage.AVERAGED + usage.PAUSE] == [10]
+    assert 360 <= changes[max(changes)] <= 415
+
+
+def test_the_first_size_does_not_wait(tmp_path: Path) -> None:
+    changes = published(tmp_path, 200, lambda end: Frame(end, 10, state=STATE if end > 10 else State(cpu_limit=2)))
+    assert list(changes) == [10, 20]
 
 
 def test_it_keeps_the_size_while_the_server_is_down_and_expires_with_its_sampler(tmp_path: Path) -> None:

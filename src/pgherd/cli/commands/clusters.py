@@ -28,23 +28,29 @@ from pgherd.cli.arguments import (
 from pgherd.cli.commands.changes import wait_for
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
+from pgherd.cli.results import prints
 
 WOULD_ACT = 2
 """Exit code of ``plan -f`` if the plan has steps, for pipelines."""
 Now = Annotated[bool, typer.Option("--now", help="Ignore maintenance windows for one hour.")]
 
 
+@prints("objects:Object", "views.audit:ClusterAudit", "views.audit:ClusterAudit[]")
 def get(
     context: typer.Context,
     names: Names = None,
     output: Output = Format.TABLE,
     everywhere: Everywhere = False,
     labels: Labels = None,
+    audit: Annotated[
+        bool, typer.Option("--audit", help="Show versions, backups, expiries, undeclared superusers and usage.")
+    ] = False,
 ) -> None:
     """List clusters."""
     from pgherd.cli.inspection import get as get_
 
-    run(get_.show(invocation_of(context), selection_of(names, everywhere, labels), output))
+    show = get_.show_audit if audit else get_.show
+    run(show(invocation_of(context), selection_of(names, everywhere, labels), output))
 
 
 def status(context: typer.Context, name: OptionalName = THE_ONLY_ONE, output: Output = Format.TABLE) -> None:

@@ -1,10 +1,10 @@
-"""``pgherd get``: lists clusters with the CRD's printer columns, like kubectl."""
+"""``pgherd get``: lists clusters with the CRD's printer columns, like kubectl, or with their audit."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import compress
 from typing import Any
@@ -15,6 +15,7 @@ from pgherd.cli.output import Format
 from pgherd.cli.selection import ClusterSelection
 from pgherd.client.objects import Object, age, at_path, conditions_of
 from pgherd.client.recovery.expiry import describe_clone
+from pgherd.client.views.audit import ClusterAudit, audit_of, cells
 from pgherd.client.views.overview import describe_deletion
 from pgherd.columns import POSTGRESQL_COLUMNS
 from pgherd.conditions.details import details_of
@@ -60,6 +61,25 @@ async def show(invocation: Invocation, selection: ClusterSelection, form: Format
             output.note(f"no backups, so the volumes have the only copy: {', '.join(names)}", style="yellow")
         for cluster in clusters:
             _print_notes(invocation, cluster, everywhere, form)
+
+
+async def show_audit(invocation: Invocation, selection: ClusterSelection, form: Format) -> None:
+    """Print the audit of the selected clusters."""
+    async with invocation.reading() as session:
+        audits = [audit_of(cluster) for cluster in await selection.read(session)]
+    if form.for_programs:
+        output.result(audits[0] if len(selection.names) == 1 else audits, form)
+    elif audits:
+        _audit_table(audits, selection.everywhere)
+    else:
+        output.note(selection.describe_absence(session))
+
+
+def _audit_table(audits: Sequence[ClusterAudit], everywhere: bool) -> None:
+    """No column is optional, because an audit without one would look complete."""
+    rows = [{**({"NAMESPACE": one.namespace} if everywhere else {}), "NAME": one.name, **cells(one)} for one in audits]
+    headers = [header for header in rows[0] if any(row[header] for row in rows)]
+    output.table(headers, [[row[header] or None for header in headers] for row in rows])
 
 
 def _table(headers: list[str], rows: list[list[object]], form: Format) -> None:
@@ -110,13 +130,13 @@ def _waiting(clusters: list[dict[str, Any]]) -> Counter[str]:
 
 def _row(obj: Object, everywhere: bool, form: Format) -> list[object]:
     metadata = obj["metadata"]
-    cells = [*([metadata["namespace"]] if everywhere else []), metadata["name"]]
+    row = [*([metadata["namespace"]] if everywhere else []), metadata["name"]]
     for _, kind, path in POSTGRESQL_COLUMNS:
         value = _value(obj, path)
-        cells.append(age(str(value)) if kind == "date" and value else "" if value is None else str(value))
+        row.append(age(str(value)) if kind == "date" and value else "" if value is None else str(value))
     if form is Format.WIDE:
-        cells.append(_message(conditions_of(obj)))
-    return cells
+        row.append(_message(conditions_of(obj)))
+    return row
 
 
 def _message(conditions: Mapping[str, Object]) -> str:

@@ -12,6 +12,7 @@ from typing import Any
 from pgherd.facts.members import Member
 
 TAG = "archive"
+NEVER = "never"
 
 
 @dataclass(frozen=True)
@@ -89,6 +90,8 @@ class Archive:
     """True if no leader reports, or the archive has not answered it recently."""
     key: str = ""
     """Digest of the variable with the leader's encryption key."""
+    key_expires: str = ""
+    """Time at which the encryption key expires, or :data:`NEVER`."""
     conflict: str = ""
     """Reason and fix if the archive belongs to another cluster."""
     warning: str = ""
@@ -142,6 +145,7 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         behind=_text(leader, "behind"),
         unconfirmed=not leader or leader.get("unconfirmed") is True,
         key=_text(leader, "key"),
+        key_expires=_text(newest, "key_expires") or max(_text(tag, "key_expires") for tag in reports),
         conflict=_text(leader, "conflict"),
         warning=_text(leader, "warning"),
         copy=_copy([leader] if leader else reports),

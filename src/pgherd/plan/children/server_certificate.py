@@ -22,6 +22,7 @@ from pgherd.plan.plan import Blocked
 from pgherd.plan.steps import Manifest, Step
 from pgjobs.keys import CERTIFICATE_HOSTS
 
+VALID = timedelta(days=90)
 RENEWED = timedelta(days=60)
 """Age at which a certificate is renewed. It stays valid for another month, which leaves time to fix a failure."""
 

@@ -2,12 +2,14 @@
 
 An administrator may have made these changes on purpose, and the Zalando operator keeps them too. Whatever a manifest
 cannot express, such as a connection limit or an ordinary membership, counts only if it defeats what the manifest says.
-A tenant's role and database are not compared, because a cure would harm the tenant.
+A tenant's role and database are not compared, because a cure would harm the tenant. A superuser that the
+manifest does not declare always counts, because it can undo everything that the manifest says.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from datetime import datetime, timedelta
 
 from pgherd.desired.advice.parameters import OFF, ON
 from pgherd.desired.context import Context
@@ -25,12 +27,53 @@ from pgherd.facts.databases.catalogs import (
     RoleFacts,
     setting_values,
 )
+from pgherd.facts.objects.logins import login_role
 from pgherd.plan.databases.earlier_logins import logins_of_roles
 from pgherd.plan.databases.login_limits import lockouts
 from pgherd.plan.databases.search_paths import path_differences
 from pgjobs.sql_quoting import readable_identifier
+from pgjobs.values import format_time, parse_time
 
 READ_ONLY = "default_transaction_read_only"
+EXPIRY_WARNING = timedelta(days=7)
+"""Time before the end of a password from which it is reported. The alert for certificates has the same."""
+
+
+def undeclared_superusers(ctx: Context, catalogs: Catalogs) -> list[str]:
+    """Return the superusers that neither the manifest nor the configuration makes one, sorted by name."""
+    roles = desired_roles(ctx)
+    declared = {role.name for role in roles.roles.values() if "SUPERUSER" in role.flags}
+    logins = {login.name for role, login in logins_of_roles(ctx, roles, catalogs) if role.name in declared}
+    personal = {login_role(name) for name in declared if roles.roles[name].origin is RoleOrigin.TEAM}
+    superusers = {name for name in catalogs.powerful_roles if not name.startswith("pg_")}
+    return sorted(superusers - declared - logins - personal)
+
+
+def may_lack_roles(ctx: Context) -> bool:
+    """True if a source of roles was not read, so that a declared role can look undeclared."""
+    return bool(ctx.infrastructure_roles_unread or ctx.teams.troubles)
+
+
+def password_expiries(ctx: Context, catalogs: Catalogs) -> dict[str, datetime]:
+    """Return role → its ``VALID UNTIL``, for the roles that log in with a Secret."""
+    names = (role.name for role in desired_roles(ctx).roles.values() if role.password is not None)
+    ends = {name: catalogs.roles[name].valid_until for name in names if name in catalogs.roles}
+    return {name: time for name, end in ends.items() if (time := parse_time(end.replace(" UTC", "Z")))}
+
+
+def risks(ctx: Context, catalogs: Catalogs, now: datetime) -> Iterator[str]:
+    """Yield one sentence for each further superuser and each password that expires soon, with its cure."""
+    roles = desired_roles(ctx).roles
+    for name in () if may_lack_roles(ctx) else undeclared_superusers(ctx, catalogs):
+        if name not in roles or name in catalogs.tenants:  # the others are differences
+            fix = f"ALTER ROLE {readable_identifier(name)} NOSUPERUSER"
+            yield f"role {name} is a superuser, but the manifest does not declare it. To fix: {fix}"
+    for name, time in password_expiries(ctx, catalogs).items():
+        if time <= now + EXPIRY_WARNING and not catalogs.roles[name].has_expired:
+            model = catalogs.roles.get(roles[name].like)
+            source = model.name if model and model.valid_until == catalogs.roles[name].valid_until else name
+            fix = f"ALTER ROLE {readable_identifier(source)} VALID UNTIL 'infinity'"
+            yield f"the password of role {name} expires at {format_time(time)}. To fix: {fix}"
 
 
 def catalog_differences(ctx: Context, catalogs: Catalogs) -> Iterator[str]:

@@ -27,6 +27,7 @@ from pgherd.facts.reports.data_volume import data_volume
 from pgherd.facts.reports.jobs import switches_data
 from pgherd.facts.reports.read_only import defaults_to_read_only
 from pgherd.facts.unknown import Unknown
+from pgherd.fields.audit import audit_in
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.explain.diagnosis import cause, causes_of_all, state, why_missing, why_no_leader
@@ -40,6 +41,7 @@ from pgherd.plan.pair.cures import why_replaced
 from pgherd.plan.pair.replay_stop import replay_state
 from pgherd.plan.plan import ROLE, START, DerivedCondition, describe_blocked
 from pgherd.plan.slots import slot_conditions
+from pgherd.plan.status.audit import audit_status
 from pgherd.plan.status.backups import archive_conditions, dump_conditions, proof_conditions
 from pgherd.plan.status.data_loss import GONE, data_volumes, describe_loss, describe_risk
 from pgherd.plan.status.evidence import proved
@@ -126,7 +128,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         verdicts += (*replica_service_conditions(facts.observed, facts.desired), *slot_conditions(facts.observed))
         verdicts += tuple(zone_conditions(facts.observed, facts.context))
         verdicts += tuple(replication_conditions(facts))
-        verdicts += tuple(in_sync_conditions(facts))
+        verdicts += tuple(in_sync_conditions(facts, datetime.fromisoformat(now)))
     verdicts = tuple(proved(verdicts, facts, datetime.fromisoformat(now)))
     change = last_change(facts, now, is_rolled_out=is_rolled_out)
     progress = (work, problem, rolled_out(facts, conditions, work, datetime.fromisoformat(now)))
@@ -140,6 +142,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         "selector": _selector(facts.observed),
         DATA_VOLUMES: data_volumes(facts),
         **tuning_status(facts),
+        **audit_status(facts),
         LAST_CHANGE: msgspec.structs.asdict(change),
         "conditions": [with_edited_fields(condition, change) for condition in written],
     }
@@ -166,7 +169,8 @@ def same(status: Mapping[str, Any], previous: Mapping[str, Any]) -> bool:
     """True if two statuses are equal in the fields that pgherd manages."""
     # An older CRD drops the volumes, which must not cause a write in every pass.
     keys = (*_MANAGED, DATA_VOLUMES) if DATA_VOLUMES in status and DATA_VOLUMES in previous else _MANAGED
-    return all(status.get(key) == previous.get(key) for key in keys)
+    # The API server does not store the audit's empty values.
+    return all(status.get(key) == previous.get(key) for key in keys) and audit_in(status) == audit_in(previous)
 
 
 def _condition(verdict: DerivedCondition, facts: StatusFacts, now: str) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from pgherd.api.conditions import ConditionType, Reason
 from pgherd.conditions.table import CONDITIONS, GRACE, Witness
 from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
+from pgherd.fields.audit import AUDIT
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.status.backups import overdue_results
 from pgherd.plan.status.facts import StatusFacts
@@ -95,7 +96,8 @@ def bridged(
     if only_waits and old.get(ConditionType.PROGRESSING, {}).get("status") == "False":
         kept[ConditionType.PROGRESSING] = old[ConditionType.PROGRESSING]
     version = status["runningVersion"] or stored.get("runningVersion", "")
-    return {**status, "runningVersion": version, "conditions": list((new | kept).values())}, gaps
+    audit = {AUDIT: stored[AUDIT]} if AUDIT in stored else {}
+    return {**status, **audit, "runningVersion": version, "conditions": list((new | kept).values())}, gaps
 
 
 def _by_type(status: Mapping[str, Any]) -> dict[str, Mapping[str, Any]]:

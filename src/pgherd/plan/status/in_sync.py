@@ -9,6 +9,7 @@ Invariant: no other condition depends on this one, so a difference never fails a
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
 from typing import Any
 
 from pgherd.api.conditions import ConditionType, Reason
@@ -23,7 +24,7 @@ from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.reports.inspection import inspection
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.comparison.managed_keys import dropped_keys
-from pgherd.plan.databases.differences import catalog_differences
+from pgherd.plan.databases.differences import catalog_differences, risks
 from pgherd.plan.plan import Blocked, DerivedCondition
 from pgherd.plan.status.facts import StatusFacts
 from pgjobs.access_rules import Replacement
@@ -35,16 +36,16 @@ _REPAIRS = ("configuration", "pod logins", "roles", "databases", "schemas", "gra
 """The concerns that bring Patroni's configuration and the catalogs into line."""
 
 
-def in_sync_conditions(facts: StatusFacts) -> Iterator[DerivedCondition]:
+def in_sync_conditions(facts: StatusFacts, now: datetime) -> Iterator[DerivedCondition]:
     """Yield the condition, unless the cluster should have no members."""
     if facts.context is not None and facts.desired:
-        yield _condition(facts, facts.context)
+        yield _condition(facts, facts.context, now)
     elif facts.desired is None and facts.stored(KIND) and not facts.deleting:
         yield DerivedCondition(KIND, None, Reason.UNKNOWN, "nothing is compared until the manifest can be used")
 
 
-def _condition(facts: StatusFacts, ctx: Context) -> DerivedCondition:
-    if differences := list(_differences(facts, ctx)):
+def _condition(facts: StatusFacts, ctx: Context, now: datetime) -> DerivedCondition:
+    if differences := list(_differences(facts, ctx, now)):
         return DerivedCondition(KIND, False, Reason.DIFFERS, _joined(differences))
     if unread := list(_unread(facts, ctx)):
         return DerivedCondition(KIND, None, Reason.UNKNOWN, _joined(unread))
@@ -53,7 +54,7 @@ def _condition(facts: StatusFacts, ctx: Context) -> DerivedCondition:
     return DerivedCondition(KIND, True, Reason.AS_WANTED)
 
 
-def _differences(facts: StatusFacts, ctx: Context) -> Iterator[str]:
+def _differences(facts: StatusFacts, ctx: Context, now: datetime) -> Iterator[str]:
     observed = facts.observed
     yield from map(str, ctx.verdicts.refused_settings)
     yield from _by_members(_reported(observed))
@@ -61,6 +62,7 @@ def _differences(facts: StatusFacts, ctx: Context) -> Iterator[str]:
     yield from (str(item) for item in _blocked_repairs(facts) if item.because not in unreadable)
     if observed.last_catalogs is not None:
         yield from catalog_differences(ctx, observed.last_catalogs)
+        yield from risks(ctx, observed.last_catalogs, now)
     if isinstance(observed.patroni, PatroniCluster) and not isinstance(observed.patroni.dynamic, Unknown):
         known = managed_keys(ctx) | dropped_keys(observed, ctx)
         for key in undeclared_keys(observed.patroni.dynamic, known):

@@ -16,8 +16,8 @@
     when this member first found the facts above. A check that finds the same changes nothing
 ``overdue``
     true if this member has not checked them recently
-``key``
-    a digest of the variable with the encryption key
+``key``, ``key_expires``
+    a digest of the variable with the encryption key; the time at which that key expires, or ``never``
 ``kept``
     why expired backups were not deleted
 ``off``
@@ -88,7 +88,7 @@ QUICK_RESTORE = 10
 """Seconds up to which the duration of a restore is not reported."""
 OVERDUE = 3 * 3600
 """Seconds after which the last hourly check no longer counts."""
-_OUTCOME = ("unsaved", "tried", "answered", "settings", "kept")
+_OUTCOME = ("unsaved", "tried", "answered", "settings", "kept", "key_expires")
 """The recorded facts that are about this member's last run, and not about the archive."""
 
 switched_off = False
@@ -167,13 +167,15 @@ def _backups(data: Path) -> dict[str, Any]:
     return facts if isinstance(facts, dict) else {}
 
 
-def record_backups(data: Path, check: Check, request: str = "", *, settings: str = "", kept: str = "") -> None:
+def record_backups(
+    data: Path, check: Check, request: str = "", *, settings: str = "", kept: str = "", key_expires: str = ""
+) -> None:
     """Record the surveyed contents after a successful run, and mark ``request`` as answered."""
     previous = _backups(data)
     facts = _dated(check, previous)
     if facts.get("backup") == previous.get("backup"):
         kept = kept or previous.get("kept", "")
-    outcome = {"settings": settings, "kept": kept, **_answered(data, request)}
+    outcome = {"settings": settings, "kept": kept, "key_expires": key_expires, **_answered(data, request)}
     _write(data, facts | {key: value for key, value in outcome.items() if value})
     _delete_request(data, request)
 

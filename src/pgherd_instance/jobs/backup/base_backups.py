@@ -43,6 +43,8 @@ from pgarchive.archiver.disk import request_backup
 from pgarchive.backup import backup
 from pgarchive.backup.backup import NotArchived
 from pgarchive.backup.draft import NoNewCheckpoint, maker_of
+from pgarchive.codec.codec import Codec
+from pgarchive.codec.key_variables import NO_KEY
 from pgarchive.contents import Contents
 from pgarchive.control_file import stored_identifier
 from pgarchive.copy.state import request_comparison
@@ -60,6 +62,7 @@ from pgherd_instance.jobs.backup.backup_attempts import Delayed, attempt
 from pgherd_instance.jobs.copy import predecessor
 from pgherd_instance.postgres import connection, written_by
 from pgherd_instance.system.volume import VolumeLayout
+from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
 
@@ -215,9 +218,17 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         kept = ". ".join(filter(None, (kept, expire_earlier_versions(variables, remaining, settings.retained))))
         found = replace(found, contents=remaining)
     problems = ". ".join(filter(None, (settings.problem, key_warning(archive.codec.key_expires, datetime.now(UTC)))))
-    archive_status.record_backups(data, found.for_status, request, settings=problems, kept=kept)
+    expires = key_expiry(archive.codec)
+    archive_status.record_backups(data, found.for_status, request, settings=problems, kept=kept, key_expires=expires)
     # A primary that was restarting may still have a gap, and no promotion follows that would check it again.
     return min(plan.next_check, datetime.now(UTC) + (SOON if found.is_down else CHECK_INTERVAL))
+
+
+def key_expiry(codec: Codec) -> str:
+    """Return the tag's ``key_expires``; '' without a key."""
+    if codec.key_expires is not None:
+        return format_time(codec.key_expires)
+    return "" if codec.fingerprint == NO_KEY else "never"
 
 
 def key_warning(expires: datetime | None, now: datetime) -> str:
