@@ -8,6 +8,8 @@ from enum import StrEnum
 
 from msgspec import Struct
 
+from pgjobs.values import UnixTime
+
 CLUSTER = "NAME"
 """Stands for the cluster's name in a command, because the diagnosis does not know it."""
 ALTER_SYSTEM = "ALTER SYSTEM"
@@ -57,7 +59,7 @@ class Kind(StrEnum):
 class Change(Struct, frozen=True, omit_defaults=True):
     """Something that changed at a point in time. ``label`` is a word or two for a chart."""
 
-    at: float
+    at: UnixTime
     label: str
     what: str
     by: str = ""

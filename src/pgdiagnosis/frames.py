@@ -16,6 +16,7 @@ from pgdiagnosis.activity import Activity
 from pgdiagnosis.causes import Cause, Change
 from pgdiagnosis.plans import Plan
 from pgdiagnosis.sessions import Session
+from pgjobs.values import UnixTime
 
 KEPT_STATEMENTS = 30
 BY_NAME = ("connects", "roles", "applications", "failed_logins")
@@ -147,7 +148,7 @@ class State(Struct):
     """
 
     primary: bool = True
-    started: float = 0
+    started: UnixTime = 0
     connection_limit: int = 0
     connections: tuple[Connections, ...] = ()
     oldest: Session | None = None

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from pgdiagnosis.causes import Cause, Kind
 from pgdiagnosis.frames import Frame
+from pgjobs.values import UnixTime
 
 HELD_UP = 2.0
 """An incident needs more than this many sessions beyond the usual, unless clients stand still."""
@@ -21,14 +22,14 @@ BEGINS_AFTER, ENDS_AFTER = 15.0, 30.0
 class Incident(Struct, frozen=True, omit_defaults=True):
     """A slow period from ``began`` to ``until``, with its main cause and the highest number of held-up sessions."""
 
-    began: float
-    until: float
+    began: UnixTime
+    until: UnixTime
     cause: str
     title: str
     sessions: float
     ongoing: bool = False
     member: str = ""
-    named: float = 0
+    named: UnixTime = 0
     """The time of the frame that gave the title."""
 
     @property

@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from pgdiagnosis.conditions import Term, Test, key_of, terms
 from pgjobs.sql_quoting import qualified, readable_identifier
+from pgjobs.values import UnixTime
 
 LARGE = 10_000
 """Rows from which a sequential scan is worth avoiding."""
@@ -47,8 +48,8 @@ class Table(Struct, frozen=True, omit_defaults=True):
     rows: float = 0
     dead_rows: float = 0
     size: float = 0
-    vacuumed: float | None = None
-    analyzed: float | None = None
+    vacuumed: UnixTime | None = None
+    analyzed: UnixTime | None = None
     autovacuum: bool = True
     indexes: dict[str, tuple[str, ...]] = {}
     changed_rows: float = 0
@@ -105,7 +106,7 @@ class Inner(Struct, frozen=True):
 class Plan(Struct, frozen=True, omit_defaults=True):
     """The result of examining a statement at the time ``at``. If there is no plan, ``problem`` says why."""
 
-    at: float
+    at: UnixTime
     outline: tuple[str, ...] = ()
     cost: float = 0
     scans: tuple[Scan, ...] = ()

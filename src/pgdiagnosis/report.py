@@ -15,6 +15,7 @@ from pgdiagnosis.plans import Plan
 from pgdiagnosis.rules.memory import MemoryUse
 from pgdiagnosis.series import Band, Group, Point, Space, bands, grouped, point, space
 from pgdiagnosis.statement_history import Figures, StatementHistory, figures, history
+from pgjobs.values import UnixTime
 
 __all__ = [
     "LEAD_TIME", "NEAR", "Figures", "Report", "StatementRow", "nearest", "report", "statement_report", "trends",
@@ -53,7 +54,7 @@ class Report(Struct, omit_defaults=True):
     ``own_statements`` are those of pgherd's programs. ``statement`` and ``space`` are present only on request.
     """
 
-    at: float = 0
+    at: UnixTime = 0
     load: float = 0
     usual_load: float | None = None
     causes: tuple[Cause, ...] = ()

@@ -8,6 +8,7 @@ from itertools import groupby
 from msgspec import Struct
 
 from pgdiagnosis.frames import Frame, add
+from pgjobs.values import UnixTime
 
 MOST_POINTS = 240
 MOST_BANDS = 7
@@ -24,7 +25,7 @@ class Point(Struct, frozen=True, omit_defaults=True):
     sessions used. ``transactions`` and the bytes of ``wal`` are per second. ``connections`` is the highest count.
     """
 
-    end: float
+    end: UnixTime
     seconds: float
     waits: dict[str, float]
     pool: float = 0
@@ -45,7 +46,7 @@ class Band(Struct, frozen=True, omit_defaults=True):
 class Space(Struct, frozen=True):
     """Bytes at the time ``at``: the ``size`` of the volume, its ``used`` part, and the ``data`` of all databases."""
 
-    at: float
+    at: UnixTime
     size: int
     used: int
     data: int

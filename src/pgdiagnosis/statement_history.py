@@ -9,6 +9,7 @@ from msgspec import Struct
 from pgdiagnosis.frames import Frame, Work
 from pgdiagnosis.plans import Plan
 from pgdiagnosis.series import Group
+from pgjobs.values import UnixTime
 
 
 class Figures(Struct, frozen=True, omit_defaults=True):
@@ -31,7 +32,7 @@ class Figures(Struct, frozen=True, omit_defaults=True):
 class StatementPoint(Struct, frozen=True):
     """The ``seconds`` up to ``end``. ``figures`` is None if the statement was not among the heaviest then."""
 
-    end: float
+    end: UnixTime
     seconds: float
     figures: Figures | None
 
@@ -47,11 +48,11 @@ class StatementHistory(Struct, frozen=True, omit_defaults=True):
     database: str
     client: str
     role: str
-    at: float
+    at: UnixTime
     now: Figures
     usual: Figures | None = None
     plan: Plan | None = None
-    planned_since: float = 0
+    planned_since: UnixTime = 0
     earlier_plan: Plan | None = None
     events: dict[str, float] = {}
     series: tuple[StatementPoint, ...] = ()

@@ -11,6 +11,7 @@ from pgdiagnosis.frames import State
 from pgdiagnosis.rules.comparison import Comparison
 from pgdiagnosis.sessions import Session
 from pgdiagnosis.units import size
+from pgjobs.values import UnixTime
 
 LABEL = "out of memory"
 REPORTED_FOR = 180
@@ -26,7 +27,7 @@ LEAST_LIMIT = 256 * 2**20
 class MemoryUse(Struct, frozen=True):
     """Bytes of a nearly full container at the time ``at``. ``helpers`` are Patroni and pgherd's own programs."""
 
-    at: float
+    at: UnixTime
     helpers: int
     sessions: int
     shared: int

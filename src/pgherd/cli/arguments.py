@@ -29,6 +29,7 @@ def _in_its_namespace(context: typer.Context, name: str) -> str:
     if context.obj.namespace not in (None, namespace):
         raise typer.BadParameter(f"namespace {namespace} conflicts with -n {context.obj.namespace}. Pass only one")
     context.obj = replace(context.obj, namespace=namespace)
+    context.obj.complete_printed_commands([alone])
     return alone
 
 
@@ -49,7 +50,7 @@ def only_cluster(context: typer.Context) -> str:
 
 def _or_the_only_one(context: typer.Context, name: str) -> str:
     if name == THE_ONLY_ONE and not context.resilient_parsing:
-        return only_cluster(context)
+        return "" if context.params.get("labels") or context.params.get("everywhere") else only_cluster(context)
     return name if name.startswith("-") else _in_its_namespace(context, name)
 
 
@@ -109,6 +110,13 @@ def selection_of(names: list[str] | None, everywhere: bool, labels: str | None =
     if names and labels:
         raise typer.BadParameter("give either names or --selector")
     return ClusterSelection(names or (), everywhere, labels or "")
+
+
+def one_or_many(name: str, everywhere: bool, labels: str | None) -> ClusterSelection:
+    """Select the named cluster, or those of ``-A`` and ``-l``. Raises BadParameter unless exactly one way is used."""
+    if bool(name) == bool(everywhere or labels):
+        raise typer.BadParameter("give either the name of a cluster, or -A or -l", param_hint="NAME")
+    return selection_of([name] if name else None, everywhere, labels)
 
 
 def one_member(argument: str, option: str) -> str:

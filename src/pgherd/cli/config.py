@@ -12,6 +12,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.manifests.yaml_text import dump
+from pgherd.client.results.setup import Configuration, OptionValue
 from pgherd.client.settings import CONFIG_MAP, Settings, of_cluster, of_file
 from pgherd.errors import PgherdError
 
@@ -32,15 +33,15 @@ def show(settings: Settings, form: Format, *, only_decided: bool) -> None:
     origins = {path: config.origins.get(path, Origin.BUILT_IN) for path in all_options()}
     paths = [path for path, origin in origins.items() if not only_decided or origin in DECIDED]
     warnings = [*map(str, option_warnings(config, settings.content)), *settings.warnings]
-    if form.for_programs:
-        options = {path: {"value": displayed(config, path), "origin": origins[path].value} for path in paths}
-        output.data({"source": settings.source, "options": options, "remarks": warnings}, form)
-        return
-    output.table(
-        ["OPTION", "VALUE", "ORIGIN"], [[path, _text(displayed(config, path)), origins[path].value] for path in paths]
-    )
-    output.note(f"settings: {settings.source}")
-    for warning in warnings:
+    options = {path: OptionValue(displayed(config, path), origins[path].value) for path in paths}
+    output.result(Configuration(settings.source, options, warnings), form, _print)
+
+
+def _print(shown: Configuration) -> None:
+    rows = [[path, _text(option.value), option.origin] for path, option in shown.options.items()]
+    output.table(["OPTION", "VALUE", "ORIGIN"], rows)
+    output.note(f"settings: {shown.source}")
+    for warning in shown.remarks:
         output.note(f"warning: {warning}", style="yellow")
 
 

@@ -93,11 +93,46 @@ def result(value: T, form: Format, render: Callable[[T], object] | None = None) 
     A command that has told users its outcome while it worked needs no ``render``.
     """
     if form.for_programs:
-        from pgherd.client.results.document import document
-
-        data(_commands.complete_fixes(document(value)), form)
+        data(_document(value), form)
     elif render is not None:
         render(value)
+
+
+class Results:
+    """The newest result for each cluster or object of a command. See :func:`results`."""
+
+    def __init__(self, form: Format) -> None:
+        self._form = form
+        self.documents: dict[object, Any] = {}
+
+    def record(self, subject: object, value: object) -> None:
+        if self._form.for_programs:
+            self.documents[subject] = _document(value)
+
+
+@contextmanager
+def results(form: Format, *, as_array: bool = False) -> Iterator[Results]:
+    """Print what the block records as one document, even if it then fails. Without ``as_array``, print the last."""
+    recorded, is_complete = Results(form), False
+    try:
+        yield recorded
+        is_complete = True
+    finally:
+        documents = list(recorded.documents.values())
+        if documents or (as_array and is_complete and form.for_programs):
+            data(documents if as_array else documents[-1], form)
+
+
+def _document(value: object) -> Any:
+    from pgherd.client.results.document import document
+
+    return _commands.complete_fixes(document(value))
+
+
+def manifest(value: Mapping[str, Any]) -> None:
+    """Print a manifest as YAML that users can save. If programs get a document, the manifest is part of that."""
+    if not _is_reserved:
+        data(value, Format.YAML)
 
 
 def data(value: Any, form: Format) -> None:
@@ -227,9 +262,15 @@ def shown(message: str) -> str:
     return harmless(_commands.complete(message))
 
 
-def with_complete_fixes(value: Any) -> Any:
-    """Add the global options to the commands of the fixes in plain data, as :func:`shown` does for a message."""
-    return _commands.complete_fixes(value)
+@contextmanager
+def about_cluster(namespace: str, name: str) -> Iterator[None]:
+    """Complete the commands that the block prints for one of several clusters, so that none reaches a namesake."""
+    general = _commands
+    called_with(general.for_cluster(namespace, name))
+    try:
+        yield
+    finally:
+        called_with(general)
 
 
 def called_with(commands: PrintedCommands) -> None:

@@ -23,8 +23,12 @@ class PrintedCommands:
     """
 
     def __init__(self, options: Mapping[str, str | None] | None = None, words: Sequence[str] = ()) -> None:
-        self._options = " ".join(f"{name} {shlex.quote(value)}" for name, value in (options or {}).items() if value)
+        self._given = options or {}
+        self._options = " ".join(f"{name} {shlex.quote(value)}" for name, value in self._given.items() if value)
         self._names = tuple(word for word in words if not word.startswith("-"))
+
+    def for_cluster(self, namespace: str, name: str) -> PrintedCommands:
+        return PrintedCommands({**self._given, "-n": namespace}, [name])
 
     def complete(self, text: str) -> str:
         """The text with the options in each command that names a cluster."""

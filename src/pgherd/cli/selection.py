@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, TypeVar
 
+from pgherd.cli import output
+from pgherd.client.refusals import explained
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
+
+S = TypeVar("S", bound=ReadingSession)
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -39,3 +44,37 @@ class ClusterSelection:
     def describe_absence(self, session: ReadingSession) -> str:
         matching = f" with the labels {self.labels}" if self.labels else ""
         return f"no clusters{matching} {'anywhere' if self.everywhere else f'in namespace {session.namespace}'}"
+
+
+async def show_each(
+    session: S,
+    selection: ClusterSelection,
+    form: output.Format,
+    read: Callable[[S, str], Awaitable[T]],
+    render: Callable[[T], object],
+) -> None:
+    """Print the result for the named cluster, or else an array with those of all selected clusters.
+
+    A cluster that cannot be read does not hide the others. It is left out, and PgherdError names it at the end.
+    """
+    if selection.names:
+        output.result(await read(session, *selection.names), form, render)
+        return
+    failed = []
+    with output.results(form, as_array=True) as results:
+        for cluster in await selection.require(session):
+            namespace, name = cluster["metadata"]["namespace"], cluster["metadata"]["name"]
+            with output.about_cluster(namespace, name):
+                try:
+                    found = await read(session.in_namespace(namespace), name)
+                except PgherdError as error:
+                    output.note(f"{namespace}/{name}: {explained(error)}", style="red")
+                    failed.append(f"{namespace}/{name}")
+                    continue
+                results.record((namespace, name), found)
+                if not form.for_programs:
+                    output.say(f"== {namespace}/{name}", style="bold")
+                    render(found)
+                    output.say()
+    if failed:
+        raise PgherdError(f"the result is incomplete for {', '.join(failed)}")

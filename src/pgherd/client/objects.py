@@ -33,10 +33,10 @@ def conditions_of(obj: Object) -> dict[str, Object]:
     return {str(condition.get("type")): condition for condition in conditions or ()}
 
 
-def age(timestamp: str) -> str:
+def age(timestamp: str | datetime | None) -> str:
     """Time since the timestamp in kubectl's format: ``45s``, ``12m``, ``3h12m``, ``5d``."""
-    if (time := parse_time(timestamp)) is None:
-        return timestamp
+    if (time := timestamp if isinstance(timestamp, datetime) else parse_time(timestamp)) is None:
+        return str(timestamp or "")
     seconds = max(0, int((datetime.now(UTC) - time).total_seconds()))
     if seconds < 120:
         return f"{seconds}s"

@@ -154,4 +154,4 @@ async def test_a_missing_secret_stops_it_until_the_fix(machine: Machine) -> None
     on_terminal = await replace(machine, variables={"FORCE_COLOR": "1"}).pgherd("status", NAME)
     in_pipe = await machine.pgherd("status", NAME)
     assert f"PostgreSQL: {version}\n" in on_terminal.out
-    assert "PostgreSQL: 18\n" in in_pipe.out
+    assert f"PostgreSQL: {version}\n" in in_pipe.out

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any
 
 import pytest
 import yaml
@@ -15,6 +14,7 @@ from pgherd.cli.changes.plan_files import _manifests
 from pgherd.cli.extras import install_command
 from pgherd.cli.inspection.status import is_at_rest, shortened
 from pgherd.cli.invocation import way_to_a_cluster
+from pgherd.client.results.status import ClusterStatus, EventRow
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT, Server
@@ -82,14 +82,15 @@ def test_missing_packages_go_into_the_environment_of_pipx(tmp_path: Path) -> Non
     assert install_command("console", tmp_path) == f"pipx runpip {tmp_path.name} install 'pgherd[console]'"
 
 
-def overview(*conditions: str) -> dict[str, Any]:
+def overview(*conditions: str) -> ClusterStatus:
     """Each condition is "TYPE STATUS REASON"."""
-    return {
-        "cluster": {"status": "Running", "now": "", "data": ""},
-        "conditions": [dict(zip(("type", "status", "reason"), one.split(), strict=True)) for one in conditions],
-        "events": [{"reason": "Failover"}, {"reason": "NoBackup"}],
-        **{part: [] for part in ("operations", "poolers", "services")},
-    }
+    return ClusterStatus(
+        "default",
+        "acid-shop",
+        "Running",
+        conditions=tuple(dict(zip(("type", "status", "reason"), one.split(), strict=True)) for one in conditions),
+        events=tuple(EventRow(None, "Warning", reason, "") for reason in ("Failover", "NoBackup")),
+    )
 
 
 def test_a_short_status_hides_no_problem() -> None:
@@ -97,5 +98,5 @@ def test_a_short_status_hides_no_problem() -> None:
     assert is_at_rest(overview(*serving, "Degraded False AsWanted"))
     assert not is_at_rest(overview(*serving, "Degraded Unknown Unknown"))
     short = shortened(overview("DiskSpace True Enough", "Archiving False NotArchived", "New True Other"))
-    assert [condition["type"] for condition in short["conditions"]] == ["Archiving", "New"]
-    assert short["events"] == [{"reason": "Failover"}]
+    assert [condition["type"] for condition in short.conditions] == ["Archiving", "New"]
+    assert [event.reason for event in short.events] == ["Failover"]

@@ -305,7 +305,7 @@ def test_what_needs_more_permissions_says_so(here: Installation, tmp_path: Path)
     assert [what for what, value in SECRETS.items() if value in text] == []
     checks = user.run("doctor", "--cluster", "-o", "json").data["cluster"]
     assert {check["result"] for check in checks[1:] if check["state"] != "ok"} == {"unknown, because it has no pods"}
-    assert max(len(check["result"] + check["cure"]) for check in checks) < 240
+    assert max(len(check["result"] + check["fix"]) for check in checks) < 240
 
 
 @pytest.mark.system

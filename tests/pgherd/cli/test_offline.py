@@ -153,7 +153,7 @@ def test_validate_names_file_line_and_severity_of_everything(tmp_path: Path) -> 
         for key in ("numberOfInstances: two", "teemId")
     }
     found = {
-        (Path(one["file"]).name, one["line"], one["severity"], one["path"]): one["cure"] for one in report["findings"]
+        (Path(one["file"]).name, one["line"], one["severity"], one["path"]): one["fix"] for one in report["findings"]
     }
     desired = {
         ("broken.yaml", 2, "error", "line 2, column 1"),
@@ -278,7 +278,7 @@ def test_an_option_of_an_early_release_has_its_successor_or_no_suggestion() -> N
     known = '  cluster_labels: a:b\n  api_port: "8080"\n  workers: "4"\n'
     text = CONFIG_MAP + known + "".join(f"  {option}: a\n" for option in options)
     report = json.loads(call("validate", "-f", "-", "-o", "json", stdin=text).stdout)
-    assert {one["path"]: one["cure"] for one in report["findings"]} == {
+    assert {one["path"]: one["fix"] for one in report["findings"]} == {
         "data.pooler_image": "did you mean connection_pooler_image?",
         "data.pod_label_name": "remove it",
         "data.dns_name_format": "write master_dns_name_format",

@@ -41,6 +41,6 @@ def test_a_complete_database_serves_while_pgbouncer_is_downloaded(in_sync: str, 
         "spec": {"numberOfInstances": 1},
         "status": {"PostgresClusterStatus": "Creating", "conditions": conditions},
     }
-    pooler = PoolerRow("acid-demo-pooler", "0/1", starting=True)
+    pooler = PoolerRow("acid-demo-pooler", 0, 1, starting=True)
     cluster = LocalCluster(resource, replace(NO_MEMBERS, rows=(LEADER,)), (pooler,), confirmed=True)
     assert (cluster.serving, cluster.settled) == (serving, False)

@@ -256,7 +256,7 @@ async def scaled(machine: Machine) -> None:
     shown = re.search(rf"^{NAME} +{NAME}-pooler +2/2 +(\S+)", screen, re.M)
     assert shown, screen
     (pooler,) = json.loads(await machine.must("status", NAME, "-o", "json"))["poolers"]
-    assert (pooler["pods"], pooler["address"], pooler["note"]) == ("2/2", shown[1], "")
+    assert (pooler["ready"], pooler["desired"], pooler["address"], pooler["note"]) == (2, 2, shown[1], "")
 
 
 @pytest.mark.long

@@ -4,6 +4,7 @@ import pytest
 
 from pgherd.cli.inspection import get
 from pgherd.cli.inspection.status import by_topic, without_repeats
+from pgherd.client.results.status import EventRow
 from pgherd.conditions.table import CONDITIONS, Severity
 from pgherd.controllers import report
 from pgherd.ui import fleet
@@ -73,7 +74,7 @@ def test_a_refusal_is_shown_once():
             {"type": "Reconciling", "status": "True", "reason": "Updating", "message": held},
         ]
     )
-    events = [{"type": "Warning", "message": message} for message in (refusal, held, "another; remove it")]
+    events = [EventRow(None, "Warning", "", message) for message in (refusal, held, "another; remove it")]
     shown = without_repeats(events, rows)
     assert [topic for topic, *_ in rows].count("changes") == 1
     assert str([rows, shown]).count("would lock") == 1

@@ -69,7 +69,7 @@ def test_another_version_is_refused_in_one_line_before_anything_is_created(comma
 
 def test_doctor_reports_another_version(folder: Path) -> None:
     done = with_another_patroni(folder, "pgherd.cli", "doctor", "--no-cluster", "-o", "json")
-    checks = {check["title"]: check for check in json.loads(done.stdout)["this machine"]}
+    checks = {check["title"]: check for check in json.loads(done.stdout)["machine"]}
     assert done.returncode == 1
     assert (checks["Patroni"]["state"], checks["Patroni"]["result"]) == ("missing", PROBLEM)
-    assert checks["Patroni"]["cure"].endswith(f" patroni=={REVIEWED}")
+    assert checks["Patroni"]["fix"].endswith(f" patroni=={REVIEWED}")

@@ -16,7 +16,6 @@ from pgherd.cli.polling import on_interrupt
 from pgherd.client.objects import at_path, conditions_of
 from pgherd.client.operations import requests
 from pgherd.client.operations.long_transactions import long_transactions
-from pgherd.client.recovery.previous_data import kept_identifiers
 from pgherd.client.session import LightSession
 from pgherd.client.views.members import Members, read_members, readable
 from pgherd.client.views.overview import find
@@ -75,6 +74,8 @@ async def ask(invocation: Invocation, name: str, request: OperationRequest) -> N
             # --yes accepts any loss. A script must not fail because a member has just reported its position.
             arguments["maxLag"] = "" if lag is None or request.yes else str(lag)
         if request.action == "Confirm" and "diverged" not in arguments:
+            from pgherd.client.recovery.previous_data import kept_identifiers
+
             arguments["identifier"] = kept_identifiers(members)
         manifest = await requests.operation_manifest(session, name, request.action, arguments)
         if request.dry_run:

@@ -180,13 +180,15 @@ def _complete(session: Session, obj: Mapping[str, Any], invocation: Invocation) 
 
 async def _shown(session: Session, manifest: dict[str, Any]) -> dict[str, Any]:
     """Show the forecast and return the manifest to send. Exits if the user declines."""
-    from pgherd.cli.changes.plan import PlanOptions, preview_one
+    from pgherd.cli.changes.plan import PlanOptions, show_scenario
+    from pgherd.client.views.preview import Scenario
 
     namespace, name = manifest["metadata"]["namespace"], manifest["metadata"]["name"]
     ref = POSTGRESQLS.whole().at(namespace, name)
     current = await session.kube.find(ref)
     try:
-        is_noticed = bool((await preview_one(session.in_namespace(namespace), manifest, PlanOptions()))["impacts"])
+        plan = await show_scenario(session.in_namespace(namespace), name, PlanOptions(), Scenario(manifest=manifest))
+        is_noticed = bool(plan.impacts)
     except PgherdError as error:
         note(f"cannot preview this change: {error}", style="yellow")
         is_noticed = True  # assume the worst

@@ -15,15 +15,15 @@ async def run_pending(invocation: Invocation, name: str, *, yes: bool, dry_run: 
     async with invocation.session() as session:
         resource = await find(session, name)
         try:
-            facts = await show_one(session, name, PlanOptions(now=True))
+            plan = await show_one(session, name, PlanOptions(now=True))
         except UnknownSettings as error:
             if dry_run:
                 raise
             note(f"cannot preview the pending steps: {error}", style="yellow")
-            facts = None
-        if dry_run or (facts is not None and not facts["steps"]):
+            plan = None
+        if dry_run or (plan is not None and not plan.steps):
             return
-        if facts is None or facts["impacts"]:
+        if plan is None or plan.impacts:
             confirm(f"Run these steps now in {session.namespace}/{name} on {session.server}?", yes=yes)
         until = await open_window(session, resource)
     say(f"postgresqls.acid.zalan.do/{name}: maintenance windows are ignored until {until}")

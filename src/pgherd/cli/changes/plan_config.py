@@ -20,6 +20,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.manifests.files import postgresqls
 from pgherd.client.manifests.offline import offline_context, unseen, written_context
+from pgherd.client.results.plans import ConfigurationPlan, ConfigurationStep, OptionChange
 from pgherd.client.session import Session
 from pgherd.client.settings import Settings, defaults, of_cluster, of_file
 from pgherd.client.views.defaults import read_origin, with_cluster_defaults
@@ -55,7 +56,7 @@ class ConfigurationChange:
 async def show(invocation: Invocation, change: ConfigurationChange, form: Format, *, reasons: bool) -> None:
     """Print the changed options and their effect on each cluster. For a named cluster, also print the steps."""
     new = of_file(change.config)
-    steps: list[dict[str, str]] = []
+    steps: tuple[ConfigurationStep, ...] = ()
     if change.files:
         old = of_file(change.against) if change.against else defaults()
         manifests = [manifest.content for manifest in postgresqls(change.files)]
@@ -69,8 +70,10 @@ async def show(invocation: Invocation, change: ConfigurationChange, form: Format
             consequences, notes = await _live(session, _chosen(manifests, change.name), old, new)
             if change.name:
                 steps = await _steps(session, change, new)
-    facts = {**_facts(old, new, consequences, notes), "steps": steps}
-    _print(facts, form, reasons=reasons)
+    plan = ConfigurationPlan(
+        old.source, new.source, _options(old, new), consequences, new.config.max_updating_clusters, tuple(notes), steps
+    )
+    output.result(plan, form, partial(_print, reasons=reasons))
 
 
 async def _live(
@@ -85,7 +88,7 @@ async def _live(
     return consequences, [*outside.unknown, *([*old.warnings, withheld] if old.is_published else ())]
 
 
-async def _steps(session: Session, change: ConfigurationChange, new: Settings) -> list[dict[str, str]]:
+async def _steps(session: Session, change: ConfigurationChange, new: Settings) -> tuple[ConfigurationStep, ...]:
     """All steps that the operator would take for one running cluster."""
     from pgherd.client.views.preview import Scenario, preview_cluster
 
@@ -93,7 +96,7 @@ async def _steps(session: Session, change: ConfigurationChange, new: Settings) -
     for sentence in ahead.blind:
         output.not_seen(sentence)
     steps = (forecast.step for forecast in ahead.forecast.changes)
-    return [{"step": step.describe(), "impact": str(step.impact), "reason": step.reason} for step in steps]
+    return tuple(ConfigurationStep(step.describe(), step.impact, step.reason) for step in steps)
 
 
 async def _of_cluster(session: Session, invocation: Invocation) -> list[Any]:
@@ -168,71 +171,47 @@ async def _consequences(
     return consequences
 
 
-def _facts(old: Settings, new: Settings, consequences: dict[str, Consequence], notes: Sequence[str]) -> dict[str, Any]:
+def _options(old: Settings, new: Settings) -> dict[str, OptionChange]:
     changed = differing(old.config, new.config)
     return {
-        "from": old.source,
-        "to": new.source,
-        "options": {
-            path: {
-                "from": displayed(old.config, path),
-                "to": displayed(new.config, path),
-                "needsRestartOfTheOperator": path in AT_START,
-            }
-            for path in all_options()
-            if path in changed
-        },
-        "clusters": {
-            name: {
-                "undergoes": str(consequence.undergoes),
-                "changes": list(consequence.changes),
-                "faults": list(consequence.faults),
-                "notes": list(consequence.notes),
-            }
-            for name, consequence in consequences.items()
-        },
-        "clustersAtATime": new.config.max_updating_clusters,
-        "notSeen": list(notes),
+        path: OptionChange(displayed(old.config, path), displayed(new.config, path), path in AT_START)
+        for path in all_options()
+        if path in changed
     }
 
 
-def _print(facts: dict[str, Any], form: Format, *, reasons: bool) -> None:
-    if form.for_programs:
-        output.data(facts, form)
-        return
-    for path, entry in facts["options"].items():
-        later = "   (after a restart of the operator)" if entry["needsRestartOfTheOperator"] else ""
-        output.say(f"{path}: {entry['from']!r} → {entry['to']!r}{later}")
-    if not facts["options"]:
+def _print(plan: ConfigurationPlan, *, reasons: bool) -> None:
+    for path, option in plan.options.items():
+        later = "   (after a restart of the operator)" if option.needs_restart_of_the_operator else ""
+        output.say(f"{path}: {option.from_!r} → {option.to!r}{later}")
+    if not plan.options:
         output.say("no option differs")
     output.say()
     output.table(
         ["CLUSTER", "EFFECT", "OBJECTS"],
         [
-            [name, entry["undergoes"], "; ".join(entry["faults"]) or ", ".join(_objects(entry["changes"])) or None]
-            for name, entry in facts["clusters"].items()
+            [name, entry.undergoes, "; ".join(entry.faults) or ", ".join(_objects(entry.changes)) or None]
+            for name, entry in plan.clusters.items()
         ],
     )
     if reasons:
-        for name, entry in facts["clusters"].items():
-            for change in entry["changes"]:
+        for name, entry in plan.clusters.items():
+            for change in entry.changes:
                 output.say(f"{name}: {change}")
-    for note in dict.fromkeys(note for entry in facts["clusters"].values() for note in entry["notes"]):
+    for note in dict.fromkeys(note for entry in plan.clusters.values() for note in entry.notes):
         output.say(f"{note}.")
-    if limit := facts["clustersAtATime"]:
+    if limit := plan.clusters_at_a_time:
         output.say(
             f"at most {limit} clusters at a time (max_updating_clusters); the rollout stops if one stays unhealthy"
         )
-    if facts["steps"]:
+    if plan.steps:
         output.say()
-        rows = [
-            [number, step["step"], describe_impact(step["impact"])] for number, step in enumerate(facts["steps"], 1)
-        ]
+        rows = [[number, step.step, describe_impact(step.impact)] for number, step in enumerate(plan.steps, 1)]
         output.table(["#", "STEP", "IMPACT"], rows)
-    output.note(f"from {facts['from']} to {facts['to']}")
-    for sentence in facts["notSeen"]:
+    output.note(f"from {plan.from_} to {plan.to}")
+    for sentence in plan.not_seen:
         output.note(f"not seen: {sentence}", style="yellow")
 
 
-def _objects(changes: list[str]) -> list[str]:
+def _objects(changes: Sequence[str]) -> list[str]:
     return list(dict.fromkeys(change.partition(": ")[0] for change in changes))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import asdict
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from pgherd.cli import output
-from pgherd.cli.changes.plan import PlanOptions, facts_of, is_held_back, show_facts
+from pgherd.cli.changes.plan import PlanOptions, read_plan, show_plan
 from pgherd.cli.delete import ONLY_COPY_STAYS, outlook_of
 from pgherd.cli.invocation import Invocation
 from pgherd.client.manifests.apply import as_written
@@ -18,8 +18,9 @@ from pgherd.client.manifests.files import files_of, objects, postgresqls
 from pgherd.client.manifests.kinds import type_fault
 from pgherd.client.manifests.validation import validate_object
 from pgherd.client.refusals import explained
+from pgherd.client.results.plans import ClusterPlan, FilePlan, HeldBack, PlannedDeletion
 from pgherd.client.session import Session
-from pgherd.client.views.preview import Scenario, preview_cluster
+from pgherd.client.views.preview import Scenario
 from pgherd.errors import Forbidden, PgherdError, Unreachable
 from pgherd.kube.client import Selection
 from pgherd.kube.resources import NAMESPACES, POSTGRESQLS
@@ -51,24 +52,23 @@ async def preview(
         manifests = [_placed(one, invocation.namespace_of(one, session.namespace)) for one in manifests]
         for manifest in manifests:
             place = session.in_namespace(manifest["metadata"]["namespace"])
-            entry = _entry(place, manifest["metadata"]["name"], in_files=True)
+            entry = FilePlan(f"{place.namespace}/{manifest['metadata']['name']}", in_files=True)
             with _recording_errors(entry, raises=is_single):
-                entry["plan"] = await _plan(place, manifest, declared, options)
+                entry.plan = await _plan(place, manifest, declared, options)
             entries.append(entry)
             _print(session, entry, options)
         for place, missing in await _in_no_file(session, manifests, declared, prune=prune) if is_inventory else ():
-            entry = _entry(place, missing, in_files=False)
+            entry = FilePlan(f"{place.namespace}/{missing}", in_files=False)
             if prune:
                 with _recording_errors(entry):
-                    entry["deletion"] = await _deletion(place, missing, options)
+                    entry.deletion = await _deletion(place, missing, options)
             entries.append(entry)
             _print(session, entry, options)
-    if options.form.for_programs:
-        output.data(entries[0]["plan"] if is_single else entries, options.form)
+    output.result(entries[0].plan if is_single else entries, options.form)
     _require_success(entries)
-    plans = [entry["plan"] for entry in entries if entry["plan"]]
-    deletes = any(entry["deletion"] for entry in entries)
-    return deletes or any(plan["steps"] or plan["endsDeletionProtection"] for plan in plans)
+    plans = [entry.plan for entry in entries if entry.plan]
+    deletes = any(entry.deletion for entry in entries)
+    return deletes or any(plan.steps or plan.ends_deletion_protection for plan in plans)
 
 
 def _manifests(files: Sequence[str], name: str) -> list[dict[str, Any]]:
@@ -108,33 +108,28 @@ def _placed(manifest: Mapping[str, Any], namespace: str) -> dict[str, Any]:
     return written
 
 
-def _entry(session: Session, name: str, *, in_files: bool) -> dict[str, Any]:
-    return {"cluster": f"{session.namespace}/{name}", "inFiles": in_files, "plan": None, "deletion": None, "error": ""}
-
-
 @contextmanager
-def _recording_errors(entry: dict[str, Any], *, raises: bool = False) -> Iterator[None]:
+def _recording_errors(entry: FilePlan, *, raises: bool = False) -> Iterator[None]:
     """Record an error in the entry, so that the other clusters still get their plans."""
     try:
         yield
     except PgherdError as error:
         if raises or isinstance(error, Unreachable):
             raise
-        entry["error"] = explained(error)
+        entry.error = explained(error)
 
 
-async def _plan(
-    session: Session, manifest: Mapping[str, Any], declared: set[str], options: PlanOptions
-) -> dict[str, Any]:
+async def _plan(session: Session, manifest: Mapping[str, Any], declared: set[str], options: PlanOptions) -> ClusterPlan:
     is_new = session.namespace in declared and await _lacks_namespace(session)
     scenario = Scenario(manifest=manifest, now=options.now, new_namespace=is_new)
-    result = await preview_cluster(session, manifest["metadata"]["name"], options.configuration, scenario)
-    facts = await facts_of(session, result, options)
+    plan = await read_plan(session, manifest["metadata"]["name"], options, scenario)
     if is_new:
-        facts["notes"].append(f"the namespace {session.namespace} is created first")
-        facts["notTried"].append("the API server checks the manifest only when its namespace exists")
-    drift = await drift_of(session.kube, manifest)
-    return {**facts, "drift": [asdict(one) | {"outcome": str(one.outcome)} for one in drift]}
+        plan = replace(
+            plan,
+            notes=(*plan.notes, f"the namespace {session.namespace} is created first"),
+            not_tried=(*plan.not_tried, "the API server checks the manifest only when its namespace exists"),
+        )
+    return replace(plan, drift=tuple(await drift_of(session.kube, manifest)))
 
 
 async def _lacks_namespace(session: Session) -> bool:
@@ -164,51 +159,50 @@ async def _in_no_file(
     return missing
 
 
-async def _deletion(session: Session, name: str, options: PlanOptions) -> dict[str, Any]:
-    """The effect of a prune. No person confirms it, so the operator may keep the volumes and Secrets."""
+async def _deletion(session: Session, name: str, options: PlanOptions) -> PlannedDeletion:
     outlook = await outlook_of(session, name, options.configuration)
     data = [one for one in outlook.goes if one.partition("/")[0] in (CLAIM, SECRET)]
     held = [outlook.blocked] if outlook.blocked else []
-    return {
-        "deletes": [one for one in outlook.goes if one not in data],
-        "mayDelete": data,
-        "heldBack": [{"what": blocked.what, "because": blocked.because} for blocked in held],
-    }
+    return PlannedDeletion(
+        deletes=tuple(one for one in outlook.goes if one not in data),
+        may_delete=tuple(data),
+        held_back=tuple(HeldBack(blocked.what, blocked.because) for blocked in held),
+    )
 
 
-def _print(session: Session, entry: Mapping[str, Any], options: PlanOptions) -> None:
+def _print(session: Session, entry: FilePlan, options: PlanOptions) -> None:
     if options.form.for_programs:
         return
-    cluster, plan, deletion = entry["cluster"], entry["plan"], entry["deletion"]
-    if entry["error"]:
+    cluster, plan, deletion = entry.cluster, entry.plan, entry.deletion
+    if entry.error:
         output.say(f"{cluster}: no plan")
-        output.say(f"error       {entry['error']}", style="red")
+        output.say(f"error       {entry.error}", style="red")
     elif plan:
-        show_facts(session, plan, options)
-        for field in plan["drift"]:
-            output.verbatim(f"live field  {field['path']}: {field['live']} {DRIFT[field['outcome']]}", style="yellow")
+        show_plan(session, plan, options)
+        for field in plan.drift:
+            output.verbatim(f"live field  {field.path}: {field.live} {DRIFT[field.outcome]}", style="yellow")
     elif deletion:
         output.say(f"{cluster}: delete the cluster, which is in no file", style="bold")
-        for name in deletion["deletes"]:
+        for name in deletion.deletes:
             output.say(f"delete      {name}")
-        for name in deletion["mayDelete"]:
+        for name in deletion.may_delete:
             output.say(f"may delete  {name}")
         output.say(f"The database stops. {ONLY_COPY_STAYS}")
-        for blocked in deletion["heldBack"]:
-            output.say(f"held back   {blocked['what']}: {blocked['because']}", style="yellow")
+        for blocked in deletion.held_back:
+            output.say(f"held back   {blocked.what}: {blocked.because}", style="yellow")
     else:
         output.say(f"{cluster}: is in no file; --prune previews its deletion", style="yellow")
 
 
-def _require_success(entries: Sequence[Mapping[str, Any]]) -> None:
+def _require_success(entries: Sequence[FilePlan]) -> None:
     """Raise PgherdError if a cluster would be refused or held back, or has no plan."""
-    plans = [entry["plan"] for entry in entries if entry["plan"]]
-    failures = {
-        "the operator would refuse {} and change nothing": [plan for plan in plans if plan["refused"]],
-        "changes are held back for {}": [plan for plan in plans if is_held_back(plan)],
-        "the deletion is held back for {}": [one for one in entries if one["deletion"] and one["deletion"]["heldBack"]],
-        "the preview is incomplete for {}": [entry for entry in entries if entry["error"]],
+    plans = [entry.plan for entry in entries if entry.plan]
+    failures: dict[str, Sequence[ClusterPlan | FilePlan]] = {
+        "the operator would refuse {} and change nothing": [plan for plan in plans if plan.refused],
+        "changes are held back for {}": [plan for plan in plans if plan.is_held_back],
+        "the deletion is held back for {}": [one for one in entries if one.deletion and one.deletion.held_back],
+        "the preview is incomplete for {}": [entry for entry in entries if entry.error],
     }
-    sentences = [text.format(", ".join(one["cluster"] for one in found)) for text, found in failures.items() if found]
+    sentences = [text.format(", ".join(one.cluster for one in found)) for text, found in failures.items() if found]
     if sentences:
         raise PgherdError("; ".join(sentences))

@@ -103,19 +103,19 @@ async def _await_start(session: Session, seen: Object, patch: Mapping[str, Any],
 async def _preview(session: Session, name: str, patch: Mapping[str, Any], *, dry_run: bool) -> bool:
     """Print the steps. True if the change needs a confirmation, as does one whose steps are unknown."""
     try:
-        facts = await show_one(session, name, PlanOptions(), patch)
+        plan = await show_one(session, name, PlanOptions(), patch)
     except UnknownSettings:
         if dry_run:
             raise
         output.note("cannot preview this change without the operator's settings", style="yellow")
         return True
     changed = set(leaves(dict(patch)))
-    held = [text for path, text in facts["heldParameters"].items() if path.partition("[")[0] in changed]
-    if faults := [*facts["faults"], *held]:
+    held = [text for path, text in plan.held_parameters.items() if path.partition("[")[0] in changed]
+    if faults := [*plan.faults, *held]:
         raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
     # Scripts have always been able to set such a parameter without --yes.
-    is_dangerous = sys.stdin.isatty() and not changed.isdisjoint(facts["dangerous"])
-    return bool(facts["impacts"] or facts["heldBack"] or is_dangerous)
+    is_dangerous = sys.stdin.isatty() and not changed.isdisjoint(plan.dangerous)
+    return bool(plan.impacts or plan.held_back or is_dangerous)
 
 
 async def _warn_of_lost_rollback(session: Session, name: str, members: int) -> None:

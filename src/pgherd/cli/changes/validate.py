@@ -15,22 +15,17 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
-from enum import StrEnum
-from typing import Any
 
 from pgherd.api.manifest.postgresql import subject_of
+from pgherd.cli import output
 from pgherd.cli.failures import FAILED
+from pgherd.cli.output import Format
 from pgherd.client.manifests.files import ObjectInFile, files_of, objects
 from pgherd.client.manifests.kinds import is_ours
 from pgherd.client.manifests.validation import validate_object
+from pgherd.client.results.setup import Finding, Severity, ValidationSummary
 from pgherd.client.settings import Settings, defaults, is_configuration, of_file, parse
 from pgherd.errors import Fault, ManifestError, PgherdError
-
-
-class Severity(StrEnum):
-    ERROR = "error"
-    WARNING = "warning"
-    NOTE = "note"
 
 
 @dataclass(frozen=True)
@@ -47,19 +42,11 @@ class LocatedFault:
         return f"{self.file}:{self.line}: {self.severity}: {self.fault}"
 
     @property
-    def facts(self) -> dict[str, Any]:
-        """The fault as plain data for JSON and YAML."""
+    def finding(self) -> Finding:
         fault = self.fault
-        return {
-            "file": self.file,
-            "line": self.line,
-            "object": self.subject,
-            "severity": str(self.severity),
-            "path": fault.path,
-            "problem": fault.problem,
-            "value": fault.value,
-            "cure": fault.fix,
-        }
+        return Finding(
+            self.file, self.line, self.subject, self.severity, fault.path, fault.problem, fault.value, fault.fix
+        )
 
 
 @dataclass(frozen=True)
@@ -75,31 +62,23 @@ class Report:
         return sum(fault.severity is severity for fault in self.faults)
 
     @property
-    def facts(self) -> dict[str, Any]:
-        """The report as plain data for JSON and YAML."""
-        return {
-            "valid": not self.count(Severity.ERROR),
-            "errors": self.count(Severity.ERROR),
-            "warnings": self.count(Severity.WARNING),
-            "notes": self.count(Severity.NOTE),
-            "checked": self.checked,
-            "passedOver": self.passed_over,
-            "configuration": self.configuration,
-            "findings": [fault.facts for fault in self.faults],
-        }
+    def summary(self) -> ValidationSummary:
+        return ValidationSummary(
+            valid=not self.count(Severity.ERROR),
+            errors=self.count(Severity.ERROR),
+            warnings=self.count(Severity.WARNING),
+            notes=self.count(Severity.NOTE),
+            checked=self.checked,
+            passed_over=self.passed_over,
+            configuration=self.configuration,
+            findings=[fault.finding for fault in self.faults],
+        )
 
 
-def validate(paths: Sequence[str], config: str, form: str, *, strict: bool) -> int:
+def validate(paths: Sequence[str], config: str, form: Format, *, strict: bool) -> int:
     """Print the faults and return the exit code."""
     report = examine(paths, config)
-    if form in ("json", "yaml"):
-        from pgherd.cli import output
-
-        output.data(report.facts, output.Format(form))
-    else:
-        for fault in report.faults:
-            sys.stdout.write(f"{fault}\n")
-        sys.stdout.write(_summary(report) + "\n")
+    output.result(report.summary, form, lambda _: sys.stdout.writelines(f"{one}\n" for one in _lines(report)))
     bad = report.count(Severity.ERROR) + (report.count(Severity.WARNING) if strict else 0)
     return FAILED if bad else 0
 
@@ -147,11 +126,11 @@ def _line(fault: Fault) -> int:
     return int(number) if number.isdigit() else 1
 
 
-def _summary(report: Report) -> str:
+def _lines(report: Report) -> list[str]:
     counts = [f"{report.checked} checked"]
     counts += [f"{report.passed_over} of other kinds skipped"] if report.passed_over else []
     errors, warnings = report.count(Severity.ERROR), report.count(Severity.WARNING)
     counts += [f"{errors} error{'s' * (errors != 1)}", f"{warnings} warning{'s' * (warnings != 1)}"]
     notes = report.count(Severity.NOTE)
     counts += [f"{notes} note{'s' * (notes != 1)}"] if notes else []
-    return f"{', '.join(counts)} (settings: {report.configuration})"
+    return [*map(str, report.faults), f"{', '.join(counts)} (settings: {report.configuration})"]

@@ -22,6 +22,7 @@ from pgherd.cli.arguments import (
     Yes,
     invocation_of,
     one_member,
+    one_or_many,
     only_cluster,
     selection_of,
 )
@@ -53,11 +54,18 @@ def get(
     run(show(invocation_of(context), selection_of(names, everywhere, labels), output))
 
 
-def status(context: typer.Context, name: OptionalName = THE_ONLY_ONE, output: Output = Format.TABLE) -> None:
+@prints("results.status:ClusterStatus", "results.status:ClusterStatus[]")
+def status(
+    context: typer.Context,
+    name: OptionalName = THE_ONLY_ONE,
+    output: Output = Format.TABLE,
+    everywhere: Everywhere = False,
+    labels: Labels = None,
+) -> None:
     """Show a cluster's conditions, members, addresses and recent events."""
     from pgherd.cli.inspection import status as status_
 
-    run(status_.show(invocation_of(context), name, output))
+    run(status_.show(invocation_of(context), one_or_many(name, everywhere, labels), output))
 
 
 def apply(  # noqa: PLR0913 - the parameters of a command are its options
@@ -224,15 +232,17 @@ def connect(  # noqa: PLR0913 - the parameters of a command are its options
         run(connect_.show_all(invocation_of(context), name, options))
 
 
+@prints("results.setup:SupportBundle")
 def report(
     context: typer.Context,
     name: OptionalName = THE_ONLY_ONE,
     file: Annotated[str, typer.Option("--file", help="Output file. Default: NAME-TIME.tar.gz.")] = "",
+    output: Output = Format.TABLE,
 ) -> None:
     """Write a support bundle with objects, status and logs. Secrets are removed."""
     from pgherd.cli.inspection import report as report_
 
-    run(report_.report(invocation_of(context), name, file))
+    run(report_.report(invocation_of(context), name, file, output))
 
 
 def password(
@@ -257,6 +267,12 @@ def login(
     run(login_.login(invocation_of(context), name, database))
 
 
+@prints(
+    "results.plans:ClusterPlan",
+    "results.plans:FilePlan[]",
+    "results.plans:FleetPlan[]",
+    "results.plans:ConfigurationPlan",
+)
 def plan(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Annotated[
@@ -280,6 +296,7 @@ def plan(  # noqa: PLR0913 - the parameters of a command are its options
     everywhere: Annotated[
         bool, typer.Option("--all-namespaces", "-A", help="Preview all clusters, and what each needs of a new image.")
     ] = False,
+    labels: Labels = None,
     prune: Annotated[
         bool, typer.Option("--prune", help="With -f: also preview the deletion of clusters that are in no file.")
     ] = False,
@@ -290,6 +307,8 @@ def plan(  # noqa: PLR0913 - the parameters of a command are its options
     """
     if prune and (name or config or not files):
         raise typer.BadParameter("--prune needs -f, without a name and without --config")
+    if labels and (config or files):
+        raise typer.BadParameter("-l cannot be combined with -f or --config")
     if config:
         from pgherd.cli.changes import plan_config
 
@@ -301,10 +320,10 @@ def plan(  # noqa: PLR0913 - the parameters of a command are its options
     options = plan_.PlanOptions(reasons, output, configuration, now)
     if everywhere and files:
         raise typer.BadParameter("give either -A or -f")
-    if everywhere:
+    if everywhere or labels:
         from pgherd.cli.changes import plan_fleet
 
-        run(plan_fleet.show(invocation_of(context), name, options))
+        run(plan_fleet.show(invocation_of(context), selection_of(None, everywhere, labels), name, options))
         return
     if files:
         from pgherd.cli.changes import plan_files
@@ -330,28 +349,38 @@ def console(
     console_.start(invocation_of(context), console_.ConsoleOptions(port, browser, read_only, shared))
 
 
+@prints("results.diagnosis:History", "results.diagnosis:History[]")
 def history(
     context: typer.Context,
     name: OptionalName = THE_ONLY_ONE,
     most: Annotated[int, typer.Option("--limit", help="Number of recent changes; 0 shows all.", min=0)] = 20,
     output: Output = Format.TABLE,
+    everywhere: Everywhere = False,
+    labels: Labels = None,
 ) -> None:
     """List past changes with their reasons and write pauses."""
     from pgherd.cli.inspection import history as history_
 
-    run(history_.show(invocation_of(context), name, history_.HistoryOptions(most, output)))
+    run(
+        history_.show(
+            invocation_of(context), one_or_many(name, everywhere, labels), history_.HistoryOptions(most, output)
+        )
+    )
 
 
+@prints("results.diagnosis:Reasons", "results.diagnosis:Reasons[]")
 def why(
     context: typer.Context,
     name: OptionalName = THE_ONLY_ONE,
     at: Annotated[str, typer.Option(help="Explain the change at this time: 14:05 or 2026-12-31T14:05.")] = "",
     output: Output = Format.TABLE,
+    everywhere: Everywhere = False,
+    labels: Labels = None,
 ) -> None:
     """Explain recent changes, and why pending changes are held back."""
     from pgherd.cli.inspection import history as history_
 
-    run(history_.explain(invocation_of(context), name, at, output))
+    run(history_.explain(invocation_of(context), one_or_many(name, everywhere, labels), at, output))
 
 
 def add_to(app: typer.Typer) -> None:

@@ -11,6 +11,7 @@ import typer
 from pgherd.cli.arguments import Output
 from pgherd.cli.invocation import default_home
 from pgherd.cli.output import Format
+from pgherd.cli.results import prints
 from pgherd.errors import LocalError
 
 local = typer.Typer(help="Inspect or reset the local cluster.", no_args_is_help=True)
@@ -47,6 +48,7 @@ def down() -> None:
     down_.down(default_home())
 
 
+@prints("results.setup:LocalStatus")
 def status(output: Output = Format.TABLE) -> None:
     """Show the processes and paths of the local cluster."""
     _require_localkube()

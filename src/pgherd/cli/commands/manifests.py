@@ -9,6 +9,7 @@ import typer
 from pgherd.cli.arguments import Output
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
+from pgherd.cli.results import prints
 
 Files = Annotated[
     list[str], typer.Option("--filename", "-f", help="Manifest file or directory; - reads standard input.")
@@ -30,6 +31,7 @@ def render(files: Files, config: Config = "", output: Output = Format.YAML) -> N
     render_.render(files, config, str(output))
 
 
+@prints("results.setup:ValidationSummary")
 def validate(
     files: Files,
     config: Config = "",
@@ -39,9 +41,10 @@ def validate(
     """Validate manifests and configurations offline. Exits with 1 on errors."""
     from pgherd.cli.changes import validate as validate_
 
-    raise typer.Exit(validate_.validate(files, config, str(output), strict=strict))
+    raise typer.Exit(validate_.validate(files, config, output, strict=strict))
 
 
+@prints("results.setup:FieldExplanation")
 def explain(
     context: typer.Context,
     path: Annotated[str, typer.Argument(help="A field, such as postgresql.spec.patroni.ttl, or an option.")],
@@ -85,6 +88,7 @@ def helm_values(
 
 
 @config.command()
+@prints("results.setup:Configuration")
 def show(
     context: typer.Context,
     file: Config = "",

@@ -11,6 +11,7 @@ import typer
 from pgherd.cli.arguments import Name, Output, invocation_of
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format, note
+from pgherd.cli.results import prints
 from pgherd.errors import PgherdError
 
 if TYPE_CHECKING:
@@ -79,6 +80,7 @@ def migrate(  # noqa: PLR0913 - the parameters of a command are its options
     raise typer.Exit(outcome.status)
 
 
+@prints("results.diagnosis:Rehearsal")
 def rehearse(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,

@@ -9,6 +9,7 @@ import typer
 from pgherd.cli.arguments import Output
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
+from pgherd.cli.results import prints
 
 
 def operate(  # noqa: PLR0913 - the parameters of a command are its options
@@ -51,6 +52,7 @@ def operate(  # noqa: PLR0913 - the parameters of a command are its options
     run_.operate(context.obj, patience, options)
 
 
+@prints("results.setup:Checks")
 def doctor(
     context: typer.Context,
     output: Output = Format.TABLE,
@@ -83,6 +85,7 @@ def crd() -> None:
     sys.stdout.write(yaml.safe_dump_all(crds(), sort_keys=False, allow_unicode=True))
 
 
+@prints("results.setup:Versions")
 def version(
     context: typer.Context,
     output: Output = Format.TABLE,

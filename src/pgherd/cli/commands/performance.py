@@ -6,14 +6,26 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli.arguments import THE_ONLY_ONE, Name, OptionalName, Output, Yes, invocation_of
+from pgherd.cli.arguments import (
+    THE_ONLY_ONE,
+    Everywhere,
+    Labels,
+    Name,
+    OptionalName,
+    Output,
+    Yes,
+    invocation_of,
+    one_or_many,
+)
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
+from pgherd.cli.results import prints
 
 Pid = Annotated[int, typer.Argument(help="Process ID of the session.", metavar="PID", min=1, max=2**31 - 1)]
 OnMember = Annotated[str, typer.Option("--member", "-m", help="Member number or name. Default: the primary.")]
 
 
+@prints("results.diagnosis:Slowness")
 def slow(
     context: typer.Context,
     name: OptionalName = THE_ONLY_ONE,
@@ -28,11 +40,18 @@ def slow(
     run(slow_.show(invocation_of(context), name, slow_.SlowOptions(at, member, statements, output)))
 
 
-def advise(context: typer.Context, name: OptionalName = THE_ONLY_ONE, output: Output = Format.TABLE) -> None:
+@prints("views.care:Care", "views.care:Care[]")
+def advise(
+    context: typer.Context,
+    name: OptionalName = THE_ONLY_ONE,
+    output: Output = Format.TABLE,
+    everywhere: Everywhere = False,
+    labels: Labels = None,
+) -> None:
     """Check vacuum, transaction IDs, slots, sequences, indexes and memory. Nothing is changed."""
     from pgherd.cli.inspection import advise as advise_
 
-    run(advise_.show(invocation_of(context), name, output))
+    run(advise_.show(invocation_of(context), one_or_many(name, everywhere, labels), output))
 
 
 def cancel(context: typer.Context, name: Name, pid: Pid, member: OnMember = "", yes: Yes = False) -> None:

@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-import msgspec
-
 from pgdiagnosis.catalog import TableSize
 from pgdiagnosis.units import duration, number, percent, size
 from pgherd.cli import output
 from pgherd.cli.inspection.slow import print_fix
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
-from pgherd.client.views.care import read_care
+from pgherd.cli.selection import ClusterSelection, show_each
+from pgherd.client.views.care import Care, read_care
 
 
-async def show(invocation: Invocation, name: str, form: Format) -> None:
-    """Print the advice."""
+async def show(invocation: Invocation, selection: ClusterSelection, form: Format) -> None:
+    """Print the advice for each cluster."""
     async with invocation.session() as session:
-        care = await read_care(session, name)
-    if form.for_programs:
-        output.data(output.with_complete_fixes(msgspec.to_builtins(care)), form)
-        return
+        await show_each(session, selection, form, read_care, _print)
+
+
+def _print(care: Care) -> None:
     if not care.advice:
         scope = "what could be read" if care.unseen else "slots, sequences, vacuum, transaction IDs, indexes or memory"
         output.say(f"No problem found in {scope}.\n", "yellow" if care.unseen else "green")

@@ -8,6 +8,7 @@ from pgherd.cli import output
 from pgherd.cli.extras import install_command
 from pgherd.cli.invocation import Invocation, default_home
 from pgherd.cli.output import Format
+from pgherd.client.results.setup import Checks
 from pgherd.client.views.checks import Check, CheckState
 from pgherd.client.views.cluster_checks import database_clusters, installation, operator_settings, rights
 from pgherd.errors import PgherdError
@@ -22,32 +23,28 @@ async def show(
 
     By default, this machine is checked unless a Kubernetes cluster other than the local one answers.
     """
-    sections: dict[str, list[Check]] = {}
-    if cluster:
-        sections["cluster"] = await _cluster(invocation, everywhere)
+    of_cluster = await _cluster(invocation, everywhere) if cluster else None
     if machine is None:
-        machine = invocation.is_local or not _has_answered(sections.get("cluster", []))
-    if machine:
-        sections = {"this machine": _machine(), **sections}
-    if form.for_programs:
-        output.data({where: [_plain(check) for check in checks] for where, checks in sections.items()}, form)
-    else:
-        for number, (where, checks) in enumerate(sections.items()):
-            if number:
-                output.say()
-            output.say(where, style="bold")
-            rows = [[check.title, str(check.state), check.result, check.fix] for check in checks]
-            output.table(["CHECK", "STATE", "FOUND", "TO FIX"], rows)
-    if any(check.state is CheckState.MISSING for checks in sections.values() for check in checks):
+        machine = invocation.is_local or not _has_answered(of_cluster or [])
+    checks = Checks(_machine() if machine else None, of_cluster)
+    output.result(checks, form, _print)
+    if any(check.state is CheckState.MISSING for check in (*(checks.machine or ()), *(checks.cluster or ()))):
         raise typer.Exit(1)
+
+
+def _print(checks: Checks) -> None:
+    parts = (("this machine", checks.machine), ("cluster", checks.cluster))
+    for number, (where, part) in enumerate((where, part) for where, part in parts if part is not None):
+        if number:
+            output.say()
+        output.say(where, style="bold")
+        output.table(
+            ["CHECK", "STATE", "FOUND", "TO FIX"], [[one.title, one.state, one.result, one.fix] for one in part]
+        )
 
 
 def _has_answered(checks: list[Check]) -> bool:
     return any(check.title != API_SERVER or check.state is not CheckState.MISSING for check in checks)
-
-
-def _plain(check: Check) -> dict[str, str]:
-    return {"title": check.title, "state": str(check.state), "result": check.result, "cure": check.fix}
 
 
 def _machine() -> list[Check]:

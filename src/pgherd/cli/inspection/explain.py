@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
+from pgherd.client.results.setup import FieldExplanation
 from pgherd.errors import PgherdError
 from pgherd.fields.explanation import Explanation, explain
 
 
 def show(path: str, config: str, form: Format) -> None:
     """Print one explanation. Raises PgherdError for a path that does not exist."""
-    _print(_explanation(path, _defaults(config) if config else None), form, {})
+    output.result(_result(_explanation(path, _defaults(config) if config else None)), form, _print)
 
 
 async def show_in_cluster(invocation: Invocation, name: str, path: str, form: Format) -> None:
@@ -31,7 +33,7 @@ async def show_in_cluster(invocation: Invocation, name: str, path: str, form: Fo
     for key in field.split("."):
         value = value.get(key) if isinstance(value, Mapping) else value  # a field of a list's items shows the list
     setting = setting_of(field, value, explanation)
-    _print(explanation, form, {"value": setting.value, "valueOrigin": setting.origin})
+    output.result(replace(_result(explanation), value=setting.value, value_origin=setting.origin), form, _print)
 
 
 def _explanation(path: str, defaults: Mapping[str, tuple[str, str]] | None) -> Explanation:
@@ -41,18 +43,15 @@ def _explanation(path: str, defaults: Mapping[str, tuple[str, str]] | None) -> E
         raise PgherdError(str(error.args[0])) from None
 
 
-def _print(explanation: Explanation, form: Format, live: Mapping[str, str]) -> None:
-    if form.for_programs:
-        output.data({**_facts(explanation), **live}, form)
-        return
+def _print(explanation: FieldExplanation) -> None:
     output.heading(
         explanation.path,
         {
             "type": f"{explanation.type}{', required' if explanation.required else ''}",
             "rule": "; ".join(explanation.rules),
             "default": f"{explanation.default} ({explanation.origin})" if not explanation.required else "",
-            "value": "{value} ({valueOrigin})".format_map(live) if live else "",
-            "a change": explanation.cost.value,
+            "value": "" if explanation.value is None else f"{explanation.value} ({explanation.value_origin})",
+            "a change": explanation.cost,
         },
     )
     if explanation.description:
@@ -71,15 +70,5 @@ def _defaults(config: str) -> dict[str, tuple[str, str]]:
     return option_defaults(of_file(config).config)
 
 
-def _facts(explanation: Explanation) -> dict[str, Any]:
-    return {
-        "path": explanation.path,
-        "type": explanation.type,
-        "required": explanation.required,
-        "rules": list(explanation.rules),
-        "default": explanation.default,
-        "origin": explanation.origin,
-        "cost": explanation.cost.value,
-        "description": explanation.description,
-        "fields": dict(explanation.fields),
-    }
+def _result(explanation: Explanation) -> FieldExplanation:
+    return FieldExplanation(**vars(explanation) | {"cost": explanation.cost.value})

@@ -5,17 +5,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
-
-import msgspec
+from functools import partial
 
 from pgdiagnosis.incidents import Incident
 from pgdiagnosis.units import counted, duration
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
+from pgherd.cli.selection import ClusterSelection, show_each
 from pgherd.client.recovery.timestamps import read_time
-from pgherd.client.session import ReadingSession
+from pgherd.client.results.diagnosis import History, Reasons
+from pgherd.client.session import ReadingSession, Session
 from pgherd.client.views.overview import find
+from pgherd.client.views.performance import read_incidents
 from pgherd.errors import ManifestError
 from pgherd.facts.key import Key
 from pgherd.history import sentences
@@ -40,39 +42,43 @@ class HistoryOptions:
     form: Format = Format.TABLE
 
 
-async def show(invocation: Invocation, name: str, options: HistoryOptions) -> None:
-    """Print one line for each change and incident, the newest last. Programs get only the changes."""
-    async with invocation.reading() as session:
-        entries = await _entries(session, name)
-    entries = entries[-options.most :] if options.most else entries
-    if options.form.for_programs:
-        output.data(msgspec.to_builtins(entries), options.form)
-        return
-    items = in_order(entries, await _incidents(invocation, name))[-options.most :]
-    if not items:
+async def show(invocation: Invocation, selection: ClusterSelection, options: HistoryOptions) -> None:
+    """Print one line for each change and incident, the newest last."""
+    async with invocation.session() as session:
+        await show_each(session, selection, options.form, partial(_read_history, most=options.most), _print_history)
+
+
+async def _read_history(session: Session, name: str, most: int) -> History:
+    items = in_order(await _entries(session, name), await read_incidents(session, name))[-most:]
+    entries = tuple(item for item in items if isinstance(item, Entry))
+    return History(session.namespace, name, entries, tuple(item for item in items if isinstance(item, Incident)))
+
+
+def _print_history(history: History) -> None:
+    if items := in_order(history.entries, history.incidents):
+        output.table(["WHEN", "WHAT", "IMPACT", "TOOK", "WHY"], [_row(item) for item in items])
+    else:
         output.say("no changes recorded")
-        return
-    output.table(["WHEN", "WHAT", "IMPACT", "TOOK", "WHY"], [_row(item) for item in items])
 
 
-async def explain(invocation: Invocation, name: str, at: str, form: Format) -> None:
+async def explain(invocation: Invocation, selection: ClusterSelection, at: str, form: Format) -> None:
     """Explain the changes around a time, or the latest changes and everything that is held back."""
     timestamp = read_time(at) if at else None
-    async with invocation.reading() as session:
-        entries = await _entries(session, name)
+    read, render = partial(_read_reasons, timestamp=timestamp), partial(_print_reasons, timestamp=timestamp)
+    async with invocation.session() as session:
+        await show_each(session, selection, form, read, render)
+
+
+async def _read_reasons(session: Session, name: str, timestamp: datetime | None) -> Reasons:
+    entries = await _entries(session, name)
     chosen = around(entries, timestamp) if timestamp else entries[-LAST:]
-    incidents = _near(await _incidents(invocation, name), timestamp)
-    held_back = [] if timestamp else await _held_back(invocation, name)
-    if form.for_programs:
-        output.data(
-            {
-                "entries": msgspec.to_builtins(chosen),
-                "incidents": msgspec.to_builtins(incidents),
-                "heldBack": held_back,
-            },
-            form,
-        )
-        return
+    incidents = _near(await read_incidents(session, name), timestamp)
+    held_back = [] if timestamp else await _held_back(session, name)
+    return Reasons(session.namespace, name, chosen, tuple(incidents), tuple(held_back))
+
+
+def _print_reasons(reasons: Reasons, timestamp: datetime | None) -> None:
+    name, chosen, incidents, held_back = reasons.name, reasons.entries, reasons.incidents, reasons.held_back
     for item in in_order(chosen, incidents):
         if isinstance(item, Entry):
             _tell(item, "" if timestamp else name)
@@ -99,13 +105,6 @@ def around(entries: Sequence[Entry], timestamp: datetime) -> tuple[Entry, ...]:
 async def _entries(session: ReadingSession, name: str) -> tuple[Entry, ...]:
     await find(session, name)
     return await read_history(session.kube, Key(session.namespace, name))
-
-
-async def _incidents(invocation: Invocation, name: str) -> list[Incident]:
-    from pgherd.client.views.performance import read_incidents
-
-    async with invocation.session() as session:
-        return await read_incidents(session, name)
 
 
 def _near(incidents: list[Incident], timestamp: datetime | None) -> list[Incident]:
@@ -136,12 +135,11 @@ def _tell_incident(incident: Incident, name: str) -> None:
     output.say()
 
 
-async def _held_back(invocation: Invocation, name: str) -> list[str]:
+async def _held_back(session: Session, name: str) -> list[str]:
     """Plan now, and describe each change that is rejected, blocked or waiting."""
     from pgherd.client.views.preview import preview_cluster
 
-    async with invocation.session() as session:
-        result = await preview_cluster(session, name, "")
+    result = await preview_cluster(session, name, "")
     plan, observed = result.planned.plan, result.planned.observed
     manifest = observed.manifest
     if isinstance(manifest, ManifestError):

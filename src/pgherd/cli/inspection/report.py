@@ -19,20 +19,22 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import yaml
 
 from pgdiagnosis.log_texts import masked_lines
 from pgherd import __version__
 from pgherd.cli import output
-from pgherd.cli.changes.plan import PlanOptions, facts_of
 from pgherd.cli.invocation import Invocation
+from pgherd.cli.output import Format
 from pgherd.client.objects import controller_id
 from pgherd.client.operator_start import start_of_operator
+from pgherd.client.results.document import document
+from pgherd.client.results.setup import SupportBundle
 from pgherd.client.session import Session
 from pgherd.client.settings import Settings, of_cluster
 from pgherd.client.views.log_lines import sources
 from pgherd.client.views.overview import find, overview
+from pgherd.client.views.plans import plan_of
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
@@ -69,7 +71,7 @@ class _Bundle:
             self.missing.append(f"{name}: {error}")
 
 
-async def report(invocation: Invocation, name: str, file: str) -> None:
+async def report(invocation: Invocation, name: str, file: str, form: Format = Format.TABLE) -> None:
     """Write the bundle. Raises PgherdError when there is no such cluster, or the file exists."""
     now = datetime.now(UTC)
     path = Path(file or f"{name}-{now:%Y%m%d-%H%M%S}.tar.gz")
@@ -90,6 +92,7 @@ async def report(invocation: Invocation, name: str, file: str) -> None:
     for reason in bundle.missing:
         output.note(f"not read    {reason}", style="yellow")
     output.say(f"{path}: {len(bundle.files)} files, without secrets. Review it before you send it: tar -tzf {path}")
+    output.result(SupportBundle(path, list(bundle.files), bundle.missing), form)
 
 
 async def _collect(session: Session, name: str, resource: Mapping[str, Any]) -> _Bundle:
@@ -99,14 +102,13 @@ async def _collect(session: Session, name: str, resource: Mapping[str, Any]) -> 
     await _objects(session, resource, f"{label}={name}", bundle)
 
     async def status() -> str:
-        return _json(dict((await overview(session, name)).facts))
+        return _json(document((await overview(session, name)).status))
 
     async def plan() -> str:
-        options = PlanOptions(reasons=True)
-        return _json(await facts_of(session, await preview_cluster(session, name, ""), options))
+        return _json(document(await plan_of(session, await preview_cluster(session, name, ""), detailed=True)))
 
     async def history() -> str:
-        return _json(msgspec.to_builtins(await read_history(session.kube, Key(session.namespace, name))))
+        return _json(document(await read_history(session.kube, Key(session.namespace, name))))
 
     await bundle.add("status.json", status)
     await bundle.add("plan.json", plan)

@@ -15,6 +15,7 @@ from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
 from pgherd.client.recovery.timestamps import read_time
+from pgherd.client.results.diagnosis import Slowness
 from pgherd.client.views.performance import Performance, Question, read_performance
 from pgherd.errors import PgherdError
 
@@ -42,9 +43,7 @@ async def show(invocation: Invocation, name: str, options: SlowOptions) -> None:
         fix = f"choose a time in the last 30 days at which a member ran; pgherd why {name} lists incidents"
         raise PgherdError(f"{name} has no samples of {options.at}. To fix: {fix}")
     if options.form.for_programs:
-        output.data(
-            {"member": seen.member, "note": seen.note, **output.with_complete_fixes(_plain(report))}, options.form
-        )
+        output.result(Slowness(**msgspec.structs.asdict(report), member=seen.member, note=seen.note), options.form)
         return
     output.verbatim(headline(seen), "bold" if report.causes else "green")
     if seen.note:
@@ -131,11 +130,6 @@ def _statements(report: Report) -> None:
         rows.append([sessions, mean, calls, *map(output.one_line, (row.application, row.text[:STATEMENT_WIDTH]))])
     output.say()
     output.table(["SESSIONS (USUAL)", "TAKES", "CALLS/S", "APPLICATION", "STATEMENT"], rows)
-
-
-def _plain(report: Report) -> dict[str, object]:
-    """Convert to plain data in which every top-level key is present."""
-    return {name: msgspec.to_builtins(value) for name, value in msgspec.structs.asdict(report).items()}
 
 
 def _change(change: Change) -> str:

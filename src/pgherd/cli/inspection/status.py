@@ -8,19 +8,24 @@ from __future__ import annotations
 
 import re
 import textwrap
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
-from pgherd.client.views.members import Members, readable
-from pgherd.client.views.overview import overview
+from pgherd.cli.selection import ClusterSelection, show_each
+from pgherd.client.objects import Object, age
+from pgherd.client.results.status import ClusterStatus, EventRow
+from pgherd.client.session import ReadingSession
+from pgherd.client.views.members import readable
+from pgherd.client.views.overview import fullest, overview
 from pgherd.conditions.names import ConditionType, Reason
 from pgherd.conditions.problems import Condition, is_problem, meaning_of, topic_of
 from pgherd.conditions.table import CONDITIONS, Severity, Topic
-from pgherd.facts.unknown import Unknown
-from pgjobs.server_versions import ServerVersion
+from pgjobs.values import format_time
 
 LONGEST_EVENT = 120
 """Characters of a normal event without ``-o wide``. Warnings are never cut."""
@@ -33,69 +38,81 @@ GOOD_NEWS = (Reason.PRIMARY_UP, Reason.RESTORABLE, Reason.OTHER_ZONE)
 _NEWEST_BACKUP = re.compile(r"; the newest base backup is from \S+$")
 
 
-async def show(invocation: Invocation, name: str, form: Format) -> None:
-    """Print the cluster's status."""
+async def show(invocation: Invocation, selection: ClusterSelection, form: Format) -> None:
+    """Print the status of each cluster."""
     async with invocation.reading() as session:
-        seen = await overview(session, name)
-    facts = seen.facts
-    if form.for_programs:
-        output.data(facts, form)
-        return
-    is_healthy = is_at_rest(facts) and all(row.healthy for row in seen.members.rows)
-    is_short = is_healthy and not seen.unprocessed and form is not Format.WIDE
-    if is_short:
-        facts = shortened(facts)
-    output.heading(f"postgresql {session.namespace}/{name}", _details(facts["cluster"], seen.version))
-    has_topics = output.console().is_terminal and form is not Format.WIDE and facts["conditions"]
+        await show_each(session, selection, form, _read, partial(_print, form=form))
+
+
+async def _read(session: ReadingSession, name: str) -> ClusterStatus:
+    return (await overview(session, name)).status
+
+
+def _print(whole: ClusterStatus, form: Format) -> None:
+    is_healthy = is_at_rest(whole) and all(row.healthy for row in whole.members)
+    is_short = is_healthy and not whole.unprocessed and form is not Format.WIDE
+    status = shortened(whole) if is_short else whole
+    details = {name: text for name, text in _details(whole).items() if not (is_short and name in ROUTINE_DETAILS)}
+    output.heading(f"postgresql {status.namespace}/{status.name}", details)
+    has_topics = output.console().is_terminal and form is not Format.WIDE and status.conditions
+    events = status.events
     if has_topics:
-        topics = by_topic(seen.facts["conditions"], has_replicas=len(seen.members.rows) != 1)
+        topics = by_topic(whole.conditions, has_replicas=len(whole.members) != 1)
         _section("conditions", ["TOPIC", "STATE", "MESSAGE"], [list(row) for row in topics])
-        facts = {**facts, "events": without_repeats(facts["events"], topics)}
+        events = without_repeats(events, topics)
     else:
-        _conditions(facts["conditions"])
-    if seen.unprocessed:
-        output.note(seen.unprocessed, style="yellow")
-    _members(seen.members, form)
-    operations = [
-        [operation["age"], operation["action"], _phase(operation), operation["message"]]
-        for operation in facts["operations"]
-    ]
-    if operations:
+        _conditions(status.conditions)
+    if status.unprocessed:
+        output.note(status.unprocessed, style="yellow")
+    _members(status, form)
+    if operations := [[one.age, one.title, one.progress, one.message] for one in status.operations]:
         _section("operations", ["AGE", "OPERATION", "PHASE", "MESSAGE"], operations)
-    tuning = [[one["name"], one["value"], one["reason"]] for one in facts["tuning"]]
-    if tuning and form is Format.WIDE:
+    if status.tuning and form is Format.WIDE:
+        tuning = [[one["name"], one["value"], one["reason"]] for one in status.tuning]
         _section("tuning", ["TUNED PARAMETER", "VALUE", "REASON"], tuning)
-    poolers = [[pooler["name"], pooler["pods"], pooler["address"], pooler["note"]] for pooler in facts["poolers"]]
-    if poolers:
-        _section("poolers", ["POOLER", "PODS READY", "ADDRESS", "NOTE"], poolers)
-    _section(
-        "services", ["SERVICE", "TYPE", "ADDRESS", "PORTS"], [list(service.values()) for service in facts["services"]]
-    )
-    _tenants(facts["tenants"], form)
-    if facts["events"] or not is_short:
-        _events(facts["events"], form)
+    _addresses(status)
+    _tenants(status.tenants, form)
+    if events or not is_short:
+        _events(events, form)
     if is_short:
         output.say()
         more = "-o wide shows each condition" if has_topics else "The other conditions are good. -o wide shows them"
         output.say(f"{more}, and the events.")
 
 
-def _details(cluster: dict[str, Any], version: ServerVersion | None) -> dict[str, Any]:
+def _details(status: ClusterStatus) -> dict[str, str]:
     """Put the use of the disks on the line of the volume, so that the status fits one screen."""
-    details = _for_terminal(cluster, version) if output.console().is_terminal else dict(cluster)
-    disks = [f"{name}: {use}" for name in ("disk", "WAL disk") if (use := details.pop(name))]
-    return details | {"volume": "; ".join([str(cluster["volume"]), *disks])}
+    disks = {
+        "disk": fullest({row.name: row.disk for row in status.members}),
+        "WAL disk": fullest({row.name: row.wal_disk for row in status.members}),
+    }
+    return {
+        "status": "asleep" if status.is_stopped else status.state or "not handled yet",
+        "now": status.notice,
+        "data": status.standby_data,
+        "team": status.team,
+        "members": f"{len(status.members)} of {status.desired_members} desired",
+        "PostgreSQL": status.version.describe(),
+        "Patroni": ", ".join(sorted({row.patroni for row in status.members if row.patroni})),
+        "volume": "; ".join([status.volume_size, *(f"{name}: {use}" for name, use in disks.items() if use)]),
+        "temporary": status.temporary_clone.describe() if status.temporary_clone else "",
+        "age": age(status.created_at),
+        "held back": status.held_back,
+        "switchover": f"scheduled for {format_time(status.switchover_at)}" if status.switchover_at else "",
+    }
 
 
-def _for_terminal(cluster: dict[str, Any], version: ServerVersion | None) -> dict[str, Any]:
-    """Add the minor version, and call a temporary clone so. Pipes keep the names and values that scripts read."""
-    details = {"temporary" if name == "look" else name: value for name, value in cluster.items()}
-    if version:
-        details["PostgreSQL"] = str(details["PostgreSQL"]).replace(str(version.major), str(version), 1)
-    return details
+def _addresses(status: ClusterStatus) -> None:
+    if poolers := [[one.name, one.pods, one.address, one.note] for one in status.poolers]:
+        _section("poolers", ["POOLER", "PODS READY", "ADDRESS", "NOTE"], poolers)
+    services = [
+        [one.name, one.type, ", ".join(one.addresses) or "None", ", ".join(map(str, one.ports))]
+        for one in status.services
+    ]
+    _section("services", ["SERVICE", "TYPE", "ADDRESS", "PORTS"], services)
 
 
-def _tenants(tenants: list[dict[str, str]], form: Format) -> None:
+def _tenants(tenants: Sequence[Object], form: Format) -> None:
     """List those with a note first, because a long list is cut without ``-o wide``."""
     rows = [
         [f"{one['namespace']}/{one['name']}", one["database"], one["state"], one.get("message", "")]
@@ -108,16 +125,16 @@ def _tenants(tenants: list[dict[str, str]], form: Format) -> None:
         output.say(f"-o wide shows all {len(rows)} tenants.")
 
 
-def _events(events: list[dict[str, str]], form: Format) -> None:
+def _events(events: Sequence[EventRow], form: Format) -> None:
     rows = []
     for event in events:
-        is_whole = form is Format.WIDE or event["type"] != "Normal"
-        message = event["message"] if is_whole else textwrap.shorten(event["message"], LONGEST_EVENT, placeholder=" …")
-        rows.append([event["age"], event["type"], event["reason"], message])
+        is_whole = form is Format.WIDE or event.type != "Normal"
+        message = event.message if is_whole else textwrap.shorten(event.message, LONGEST_EVENT, placeholder=" …")
+        rows.append([age(event.time), event.type, event.reason, message])
     _section("events", ["AGE", "TYPE", "REASON", "MESSAGE"], rows)
 
 
-def _conditions(conditions: list[dict[str, Any]]) -> None:
+def _conditions(conditions: Sequence[Object]) -> None:
     rows = [
         [condition.get("type"), condition.get("status"), condition.get("reason", ""), condition.get("message", "")]
         for condition in conditions
@@ -125,19 +142,19 @@ def _conditions(conditions: list[dict[str, Any]]) -> None:
     _section("conditions", ["CONDITION", "STATUS", "REASON", "MESSAGE"], rows)
 
 
-def _members(members: Members, form: Format) -> None:
+def _members(status: ClusterStatus, form: Format) -> None:
     headers = ["MEMBER", "ROLE", "STATE", "TIMELINE", "LAG", "READY", "NOTE"]
     wide = form is Format.WIDE
-    headers += ["ADDRESS", "NODE", "PATRONI"] if wide else []
+    headers += ["ADDRESS", "NODE", "PATRONI", "IMAGE"] if wide else []
     rows = []
-    for row in members.rows:
+    for row in status.members:
         notes = [*filter(None, (row.trouble, row.copying)), *(["restart pending"] if row.pending_restart else [])]
         cells: list[object] = [row.name, row.role or None, row.state or None, row.timeline, readable(row.lag)]
         cells += ["yes" if row.healthy else "no", "; ".join(notes)]
-        rows.append([*cells, *([row.address, row.node, row.patroni] if wide else [])])
+        rows.append([*cells, *([row.address, row.node, row.patroni, row.image] if wide else [])])
     _section("members", headers, rows)
-    if rows and isinstance(members.view, Unknown):
-        output.note(f"members {members.view}", style="yellow")
+    if rows and status.members_unasked:
+        output.note(f"members {status.members_unasked}", style="yellow")
 
 
 def _section(what: str, headers: list[str], rows: list[list[object]] | list[list[str]]) -> None:
@@ -148,30 +165,23 @@ def _section(what: str, headers: list[str], rows: list[list[object]] | list[list
         output.say(f"no {what}")
 
 
-def _phase(operation: Mapping[str, Any]) -> str:
-    return f"{operation['phase']} ({operation['stage']})" if operation["stage"] else str(operation["phase"])
+def is_at_rest(status: ClusterStatus) -> bool:
+    """True for a primary cluster that serves with all members, and has nothing to do."""
+    states = {condition.get("type"): condition.get("status") for condition in status.conditions}
+    has_notes = bool(status.notice or status.standby_data or status.is_stopped)
+    return status.state == "Running" and AT_REST.items() <= states.items() and not has_notes
 
 
-def is_at_rest(facts: Mapping[str, Any]) -> bool:
-    """True if the overview shows a primary cluster that serves with all members, and has nothing to do."""
-    states = {condition.get("type"): condition.get("status") for condition in facts["conditions"]}
-    cluster = facts["cluster"]
-    has_notes = bool(cluster["now"] or cluster["data"])
-    return cluster["status"] == "Running" and AT_REST.items() <= states.items() and not has_notes
-
-
-def shortened(facts: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the overview without its routine parts. Of the events, the last failover stays: no condition has it."""
-    pooled = {pooler["address"] for pooler in facts["poolers"]}
-    operations = facts["operations"]
-    return {
-        **facts,
-        "cluster": {name: value for name, value in facts["cluster"].items() if name not in ROUTINE_DETAILS},
-        "conditions": [condition for condition in facts["conditions"] if not _is_routine(condition)],
-        "operations": [*operations[:1], *(one for one in operations[1:] if one["phase"] != "Succeeded")],
-        "services": [service for service in facts["services"] if service["address"] not in {"None", *pooled}],
-        "events": [event for event in facts["events"] if event["reason"] == "Failover"][-1:],
-    }
+def shortened(status: ClusterStatus) -> ClusterStatus:
+    """Return the status without its routine parts. Of the events, the last failover stays: no condition has it."""
+    hidden = {(), *((pooler.address,) for pooler in status.poolers)}
+    return replace(
+        status,
+        conditions=tuple(condition for condition in status.conditions if not _is_routine(condition)),
+        operations=(*status.operations[:1], *(one for one in status.operations[1:] if one.phase != "Succeeded")),
+        services=tuple(service for service in status.services if service.addresses not in hidden),
+        events=tuple(event for event in status.events if event.reason == "Failover")[-1:],
+    )
 
 
 def by_topic(conditions: Collection[Condition], *, has_replicas: bool = True) -> list[tuple[str, str, str]]:
@@ -218,16 +228,16 @@ def _is_same(one: str, other: str) -> bool:
     return short == long or (": " in short and long.endswith(f": {short}"))
 
 
-def without_repeats(events: Iterable[dict[str, str]], rows: Iterable[tuple[str, str, str]]) -> list[dict[str, str]]:
+def without_repeats(events: Iterable[EventRow], rows: Iterable[tuple[str, str, str]]) -> tuple[EventRow, ...]:
     """Replace the message of each warning that the ``rows`` of :func:`by_topic` show completely."""
     said = {message for *_, message in rows}
     said |= {message.partition(": ")[2] for message in said}
-    return [
-        event | {"message": "see above"}
-        if event["type"] != "Normal" and not _new_parts(event["message"], set(said))
+    return tuple(
+        replace(event, message="see above")
+        if event.type != "Normal" and not _new_parts(event.message, set(said))
         else event
         for event in events
-    ]
+    )
 
 
 def _is_good(condition: Condition) -> bool:

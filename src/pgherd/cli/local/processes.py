@@ -15,6 +15,7 @@ from localkube.supervisor import Service, status
 from pgherd.cli import output
 from pgherd.cli.local.home import Home, LocalSettings
 from pgherd.cli.output import Format
+from pgherd.client.results.setup import LocalProcess, LocalStatus
 
 NAMESPACE = "pgherd"
 """Namespace of the operator, its Lease and its configuration."""
@@ -101,19 +102,21 @@ def show(directory: Path, form: Format) -> None:
     home = Home(directory)
     settings = home.settings
     states = status(directory) if directory.is_dir() else []
-    places = {
-        "home": str(directory),
-        "server": settings.server if settings else "",
-        "addresses": settings.address_range if settings else "",
-        "kubeconfig": str(home.kubeconfig) if home.kubeconfig.is_file() else "",
-        "logs": str(directory / "run") if states else "",
-    }
-    if form.for_programs:
-        processes = [{"name": process.name, "pid": process.pid, "running": process.running} for process in states]
-        output.data({**places, "processes": processes}, form)
-        return
-    output.heading("local cluster" if settings else "no local cluster; pgherd up creates one", places)
-    if states:
+    local = LocalStatus(
+        home=directory,
+        server=settings.server if settings else None,
+        addresses=settings.address_range if settings else None,
+        kubeconfig=home.kubeconfig if home.kubeconfig.is_file() else None,
+        logs=directory / "run" if states else None,
+        processes=[LocalProcess(process.name, process.pid or None, process.running) for process in states],
+    )
+    output.result(local, form, _print)
+
+
+def _print(local: LocalStatus) -> None:
+    places = {name: value for name, value in vars(local).items() if name != "processes"}
+    output.heading("local cluster" if local.server else "no local cluster; pgherd up creates one", places)
+    if local.processes:
         output.say()
-        rows = [[process.name, "running" if process.running else "stopped", process.pid or None] for process in states]
+        rows = [[one.name, "running" if one.running else "stopped", one.pid] for one in local.processes]
         output.table(["PROCESS", "STATE", "PID"], rows)

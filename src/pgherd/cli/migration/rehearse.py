@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from functools import partial
 
 import msgspec
 
@@ -31,6 +32,7 @@ from pgherd.cli.psql import primary
 from pgherd.cli.recovery.clone import NewClone, create_clone, plan_clone
 from pgherd.client.recovery.expiry import require_temporary
 from pgherd.client.recovery.temporary_clone import is_writable
+from pgherd.client.results.diagnosis import Rehearsal
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
@@ -59,15 +61,6 @@ class RehearseOptions:
     form: Format = Format.TABLE
 
 
-class Rehearsal(msgspec.Struct, frozen=True, rename="camel"):
-    """The report. ``status`` is the tool's exit status."""
-
-    status: int
-    max_wait: float
-    statements: list[JudgedStatement]
-    not_seen: tuple[str, ...]
-
-
 async def rehearse(invocation: Invocation, name: str, options: RehearseOptions, tool: Tool) -> int:
     """Print the report, and return the exit status."""
     cancel_at_sigterm()
@@ -75,10 +68,7 @@ async def rehearse(invocation: Invocation, name: str, options: RehearseOptions, 
         output.note(f"the tool does not get the database URLs in {', '.join(withheld)}", style="yellow")
     async with invocation.session() as session, _writable_clone(session, name, options.clone) as clone:
         rehearsal = await _measure(session, clone, options.settings, tool)
-        if options.form.for_programs:
-            output.data(msgspec.json.decode(msgspec.json.encode(rehearsal)), options.form)
-        else:
-            _print(rehearsal, everything=options.form is Format.WIDE)
+        output.result(rehearsal, options.form, partial(_print, everything=options.form is Format.WIDE))
     if not rehearsal.statements:
         raise PgherdError(never_connected(rehearsal.status).message)
     if rehearsal.status:

@@ -46,6 +46,8 @@ PAGES_AT_ONCE = 20
 class Care:
     """Advice, the largest tables, and what could not be read. ``recommended`` offers settings, and is no warning."""
 
+    namespace: str = field(kw_only=True)
+    name: str = field(kw_only=True)
     advice: list[Advice] = field(default_factory=list)
     tables: list[catalog.TableSize] = field(default_factory=list)
     unseen: list[str] = field(default_factory=list)
@@ -63,7 +65,8 @@ async def read_care(session: Session, name: str) -> Care:
     primary = members.leader.name
     pods = [primary, *(row.name for row in members.rows if row.name != primary)]
     parameters = await _read(session, members, primary, (catalog.PARAMETERS, "postgres"), catalog.Parameters)
-    found = Care([*care.on_memory(parameters, await _memory_limit(session, primary))])
+    found = Care(namespace=session.namespace, name=name)
+    found.advice += care.on_memory(parameters, await _memory_limit(session, primary))
     found.advice += care.on_statements(await current_statements(session, pods))
     await _add(found, "replication slots", read_slot_dangers(session, members, primary, resource))
     for database in parameters.databases:

@@ -53,7 +53,7 @@ CONTAINER = "postgres"
 
 @dataclass(frozen=True)
 class MemberRow:
-    """One member. ``lag`` is in bytes behind the leader. None means unknown."""
+    """One member. ``lag`` is in bytes behind the leader, and ``patroni`` is a version. None means unknown."""
 
     name: str
     role: str = ""
@@ -65,6 +65,7 @@ class MemberRow:
     ready: bool = False
     address: str = ""
     node: str = ""
+    image: str = ""
     patroni: str = ""
     pending_restart: bool = False
     trouble: str = ""
@@ -72,6 +73,8 @@ class MemberRow:
     """Source and progress of a running data copy."""
     data: str = ""
     """The age of a standby leader's data, in words."""
+    data_age: float | None = None
+    """The seconds of commits that a standby leader may lack."""
     disk: DataVolume | None = None
     wal_disk: DataVolume | None = None
     fails_to_start: bool = False
@@ -224,6 +227,7 @@ def _row(instance: Instance, on_pod: Member | None) -> MemberRow:
         ready=instance.ready,
         address=instance.address,
         node=instance.node,
+        image=instance.images.get(CONTAINER, ""),
         patroni=on_pod.version if on_pod else "",
         trouble="terminating"
         if instance.terminating
@@ -241,6 +245,7 @@ def _row(instance: Instance, on_pod: Member | None) -> MemberRow:
         lag=shown_lag(member),
         trouble=row.trouble or (symptom(fault) if fault else ""),
         data=describe_data(member, time.time()) if member.role is MemberRole.STANDBY_LEADER else "",
+        data_age=data_age(member, time.time()) if member.role is MemberRole.STANDBY_LEADER else None,
         pending_restart=member.pending_restart,
         disk=data_volume(member),
         wal_disk=data_volume(member, WAL),

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from pgherd.client.objects import Object, age, at_path, conditions_of
 from pgherd.client.operations.requests import of_cluster
-from pgherd.client.recovery.expiry import describe_clone
+from pgherd.client.recovery.expiry import temporary_clone
+from pgherd.client.results.status import ClusterStatus, EventRow, OperationRow, ServiceRow, Version
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import MemberRow, Members, read_members, readable, server_version
 from pgherd.client.views.poolers import read_poolers
@@ -21,25 +22,27 @@ from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
 from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.facts.reports.data_volume import DataVolume
 from pgherd.facts.unknown import Unknown
+from pgherd.fields.audit import Audit, audit_in
 from pgherd.fields.operation_stages import STAGES
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import CLAIMS, EVENTS, POSTGRESQLS, SERVICES, STATEFUL_SETS
 from pgjobs.keys import ONLY_COPY
+from pgjobs.older_servers import parse_version
 from pgjobs.server_versions import ServerVersion
+from pgjobs.values import parse_time
 
 EVENTS_SHOWN = 8
 OPERATIONS_SHOWN = 4
+"""Finished operations. Each unfinished one is shown."""
 
 
 @dataclass(frozen=True)
 class Overview:
-    """``facts`` is all of it as plain data: cluster, conditions, members, operations, poolers, services, events."""
+    """The ``status`` of a cluster, and what it was read from."""
 
     resource: Mapping[str, Any] = field(repr=False)
     members: Members
-    facts: Mapping[str, Any]
-    unprocessed: str = ""
-    """Set if the conditions describe an earlier manifest."""
+    status: ClusterStatus
     creation: tuple[Stage, ...] = ()
     version: ServerVersion | None = None
     """The leader's version, if it can be reached."""
@@ -49,27 +52,16 @@ async def overview(session: ReadingSession, name: str) -> Overview:
     """Read the overview. Raises PgherdError if the cluster does not exist."""
     resource = await find(session, name)
     members = await read_members(session, name)
-    beside = {
-        "operations": [
-            {
-                "age": age(operation.metadata.creation_timestamp or ""),
-                "name": operation.metadata.name,
-                "action": f"{operation.spec.action}{', check' if 'check' in operation.spec.arguments else ''}",
-                "phase": operation.status.phase or "not seen by an operator yet",
-                "stage": _stage_of(operation),
-                "message": operation.status.message,
-            }
-            for operation in (await of_cluster(session, name))[:OPERATIONS_SHOWN]
-        ],
-        "tuning": at_path(resource, ".status.tuning") or [],
-        "tenants": at_path(resource, ".status.tenants") or [],
-        "poolers": [asdict(row) for row in await read_poolers(session, name)],
-        "services": await _services(session, members),
-        "events": await _events(session, name),
-    }
     version = await server_version(members)
-    facts = {**_facts(resource, members, str(version.major) if version else ""), **beside}
-    return Overview(resource, members, facts, unprocessed(resource), creation_stages(resource, members.rows), version)
+    status = replace(
+        _status(resource, members, version),
+        operations=_operations(await of_cluster(session, name)),
+        poolers=await read_poolers(session, name),
+        services=await _services(session, members),
+        events=await _events(session, name),
+        not_seen=tuple(session.unread.sentences),
+    )
+    return Overview(resource, members, status, creation_stages(resource, members.rows), version)
 
 
 def unprocessed(resource: Mapping[str, Any]) -> str:
@@ -126,39 +118,66 @@ async def _leftovers(session: ReadingSession, name: str) -> str:
     return ""
 
 
-def _facts(resource: Mapping[str, Any], members: Members, runs: str) -> dict[str, Any]:
-    """The overview as plain data. ``runs`` is the running major version, if known."""
-    desired = at_path(resource, ".spec.postgresql.version") or ""
-    conditions = conditions_of(resource)
-    status = resource.get("status")
-    summary = (status.get("PostgresClusterStatus") if isinstance(status, Mapping) else status) or "not handled yet"
+def _status(resource: Object, members: Members, running: ServerVersion | None) -> ClusterStatus:
+    """Return the parts that need no further request."""
+    metadata, status, conditions = resource["metadata"], resource.get("status"), conditions_of(resource)
+    audit, progressing = audit_in(status), conditions.get("Progressing", {})
     scheduled = members.view.scheduled_switchover if isinstance(members.view, PatroniCluster) else None
-    patroni = sorted({row.patroni for row in members.rows if row.patroni})
-    now = describe_deletion(resource) or _creation(resource, members) or _trouble(members) or _slowness(conditions)
-    count = 0 if stop_in_effect(resource, members) else at_path(resource, ".spec.numberOfInstances")
-    return {
-        "cluster": {
-            "status": "asleep" if conditions.get("Ready", {}).get("reason") in STOPPED else summary,
-            "now": now,
-            "data": members.leader.data if members.leader else "",
-            "team": at_path(resource, ".spec.teamId") or "",
-            "members": f"{len(members.rows)} of {count} desired",
-            "PostgreSQL": desired if runs in ("", desired) else f"{runs} (the manifest says {desired})",
-            "Patroni": ", ".join(patroni),
-            "volume": at_path(resource, ".spec.volume.size") or "",
-            "disk": fullest({row.name: row.disk for row in members.rows}),
-            "WAL disk": fullest({row.name: row.wal_disk for row in members.rows}),
-            "look": describe_clone(resource),
-            "age": age(resource["metadata"].get("creationTimestamp", "")),
-            "held back": conditions.get("Progressing", {}).get("message", "")
-            if conditions.get("Progressing", {}).get("reason") == "Blocked"
-            else "",
-            "switchover": f"scheduled for {scheduled.at}" if scheduled else "",
-        },
-        "conditions": [dict(condition) for condition in conditions.values()],
-        "members": [asdict(row) for row in members.rows],
-        "membersFrom": str(members.view) if isinstance(members.view, Unknown) else "Patroni",
-    }
+    return ClusterStatus(
+        namespace=metadata["namespace"],
+        name=metadata["name"],
+        state=(status.get("PostgresClusterStatus") if isinstance(status, Mapping) else status) or None,
+        is_stopped=conditions.get("Ready", {}).get("reason") in STOPPED,
+        generation=metadata.get("generation"),
+        observed_generation=at_path(resource, ".status.observedGeneration"),
+        unprocessed=unprocessed(resource),
+        notice=describe_deletion(resource)
+        or _creation(resource, members)
+        or _trouble(members)
+        or _slowness(conditions),
+        held_back=progressing.get("message", "") if progressing.get("reason") == "Blocked" else "",
+        team=at_path(resource, ".spec.teamId") or "",
+        created_at=parse_time(metadata.get("creationTimestamp")),
+        deleted_at=parse_time(metadata.get("deletionTimestamp")),
+        switchover_at=parse_time(scheduled.at) if scheduled else None,
+        version=_version(resource, running, audit),
+        audit=audit,
+        volume_size=at_path(resource, ".spec.volume.size") or "",
+        temporary_clone=temporary_clone(resource),
+        desired_members=0 if stop_in_effect(resource, members) else at_path(resource, ".spec.numberOfInstances"),
+        members=members.rows,
+        members_unasked=str(members.view) if isinstance(members.view, Unknown) else None,
+        conditions=tuple(conditions.values()),
+        tuning=tuple(at_path(resource, ".status.tuning") or ()),
+        tenants=tuple(at_path(resource, ".status.tenants") or ()),
+    )
+
+
+def _version(resource: Object, running: ServerVersion | None, audit: Audit) -> Version:
+    """Outside Kubernetes, the leader is often unreachable. The status then has the version, if all members agree."""
+    declared = str(at_path(resource, ".spec.postgresql.version"))
+    if running is None and len(audit.versions) == 1:
+        running = parse_version(audit.versions[0])
+    return Version(
+        int(declared) if declared.isdecimal() else None, *((running.major, running.minor) if running else ())
+    )
+
+
+def _operations(operations: Sequence[PostgresOperation]) -> tuple[OperationRow, ...]:
+    older = {one.metadata.name for one in [one for one in operations if one.is_finished][OPERATIONS_SHOWN:]}
+    return tuple(
+        OperationRow(
+            name=one.metadata.name,
+            action=one.spec.action,
+            is_check="check" in one.spec.arguments,
+            phase=one.status.phase or None,
+            stage=_stage_of(one) or None,
+            message=one.status.message,
+            created_at=parse_time(one.metadata.creation_timestamp),
+        )
+        for one in operations
+        if one.metadata.name not in older
+    )
 
 
 def fullest(disks: Mapping[str, DataVolume | None]) -> str:
@@ -194,43 +213,37 @@ def _slowness(conditions: Mapping[str, Mapping[str, Any]]) -> str:
     return str(responsive.get("message", "")) if responsive.get("status") == "False" else ""
 
 
-async def _services(session: ReadingSession, members: Members) -> list[dict[str, str]]:
+async def _services(session: ReadingSession, members: Members) -> tuple[ServiceRow, ...]:
     if not members.labels:
-        return []
+        return ()
     selection = Selection.with_labels(session.namespace, members.labels)
-    services = []
-    for service in await session.kube.list(SERVICES.whole(), selection):
-        spec = service["spec"]
-        outside = [
-            ingress.get("ip") or ingress.get("hostname")
-            for ingress in at_path(service, ".status.loadBalancer.ingress") or ()
-        ]
-        address = ", ".join([str(spec.get("clusterIP", "")), *(str(address) for address in outside)])
-        ports = ", ".join(str(port["port"]) for port in spec.get("ports") or ())
-        kind = str(spec.get("type", "ClusterIP"))
-        services.append({"name": service["metadata"]["name"], "type": kind, "address": address, "ports": ports})
-    return services
+    return tuple(map(_service, await session.kube.list(SERVICES.whole(), selection)))
 
 
-async def _events(session: ReadingSession, name: str) -> list[dict[str, str]]:
+def _service(service: Object) -> ServiceRow:
+    spec, ingresses = service["spec"], at_path(service, ".status.loadBalancer.ingress") or ()
+    found = [spec.get("clusterIP"), *(ingress.get("ip") or ingress.get("hostname") for ingress in ingresses)]
+    addresses = tuple(address for address in found if address and address != "None")
+    ports = tuple(port["port"] for port in spec.get("ports") or ())
+    return ServiceRow(service["metadata"]["name"], spec.get("type", "ClusterIP"), addresses, ports)
+
+
+async def _events(session: ReadingSession, name: str) -> tuple[EventRow, ...]:
     selection = Selection(session.namespace, fields=f"involvedObject.name={name}")
     try:
         objects = await session.kube.list(EVENTS.whole(), selection)
     except Forbidden as refusal:
         session.unread.add("events", refusal)
-        return []
-    events = [
-        {
-            "time": str(event.get("lastTimestamp") or event["metadata"].get("creationTimestamp") or ""),
-            "type": str(event.get("type", "")),
-            "reason": str(event.get("reason", "")),
-            "message": str(event.get("message", "")),
-        }
-        for event in objects
-        if at_path(event, ".involvedObject.kind") == POSTGRESQLS.kind
-    ]
-    events.sort(key=lambda event: event["time"])
-    return [{"age": age(event["time"]), **event} for event in events[-EVENTS_SHOWN:]]
+        return ()
+    events = sorted((one for one in objects if at_path(one, ".involvedObject.kind") == POSTGRESQLS.kind), key=_time_of)
+    return tuple(
+        EventRow(parse_time(_time_of(one)), one.get("type", ""), one.get("reason", ""), one.get("message", ""))
+        for one in events[-EVENTS_SHOWN:]
+    )
+
+
+def _time_of(event: Object) -> str:
+    return str(event.get("lastTimestamp") or event["metadata"].get("creationTimestamp") or "")
 
 
 def _stage_of(operation: PostgresOperation) -> str:

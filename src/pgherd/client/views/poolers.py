@@ -16,13 +16,18 @@ from pgherd.kube.resources import DEPLOYMENTS, PODS, SERVICES
 
 @dataclass(frozen=True)
 class PoolerRow:
-    """One pooler. ``pods`` is ready/desired, ``address`` is its Service's, and ``note`` describes any problem."""
+    """One pooler. ``ready`` and ``desired`` count pods. ``address`` is its Service's. ``note`` names a problem."""
 
     name: str
-    pods: str
+    ready: int
+    desired: int
     address: str = ""
     note: str = ""
     starting: bool = False
+
+    @property
+    def pods(self) -> str:
+        return f"{self.ready}/{self.desired}"
 
 
 async def read_poolers(session: ReadingSession, cluster: str) -> tuple[PoolerRow, ...]:
@@ -42,7 +47,8 @@ async def read_poolers(session: ReadingSession, cluster: str) -> tuple[PoolerRow
     own = tuple(
         PoolerRow(
             name=pooler.name,
-            pods=f"{pooler.ready}/{pooler.desired}",
+            ready=pooler.ready,
+            desired=pooler.desired,
             address=addresses.get(pooler.name, ""),
             note=pooler.trouble or ("starting" if pooler.starting and pooler.ready < pooler.desired else ""),
             starting=pooler.starting and not pooler.trouble,
@@ -58,7 +64,7 @@ async def _sidecars(session: ReadingSession, service: Mapping[str, Any]) -> Pool
     pods = await session.kube.list(PODS, Selection.with_labels(session.namespace, service["spec"]["selector"]))
     ready = sum(pod.ready for pod in pods)
     name, address = service["metadata"]["name"], _address(service["spec"])
-    return PoolerRow(name, f"{ready}/{len(pods)}", address, "beside PostgreSQL", starting=not ready)
+    return PoolerRow(name, ready, len(pods), address, "beside PostgreSQL", starting=not ready)
 
 
 def _address(service: Mapping[str, object]) -> str:

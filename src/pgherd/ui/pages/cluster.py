@@ -38,12 +38,11 @@ async def cluster(request: PageRequest) -> Page:
     moves = await _moves(request)
     closed = next((move.closed for move in moves if move.closed), "")
     endpoints = [
-        (pooler["name"], closed or f"{pooler['pods']} pods, read and write", True)
-        for pooler in seen.facts["poolers"][:1]
+        (pooler.name, closed or f"{pooler.pods} pods, read and write", True) for pooler in seen.status.poolers[:1]
     ]
-    for service in seen.facts["services"][:2]:
-        replicas = service["name"].endswith("-repl")
-        endpoints.append((service["name"], "read only" if replicas else closed or "read and write", not replicas))
+    for service in seen.status.services[:2]:
+        replicas = service.name.endswith("-repl")
+        endpoints.append((service.name, "read only" if replicas else closed or "read and write", not replicas))
     annotations = seen.resource["metadata"].get("annotations") or {}
     resource = request.console.changes.caches.get(POSTGRESQLS, *key)
     return Page(
@@ -51,8 +50,8 @@ async def cluster(request: PageRequest) -> Page:
         {
             "key": key,
             "row": fleet.row(resource) if resource is not None else None,
-            "facts": seen.facts,
-            "conditions": {condition["type"]: condition for condition in seen.facts["conditions"]},
+            "facts": seen.status,
+            "conditions": {condition["type"]: condition for condition in seen.status.conditions},
             "outdated": on_age({"leader": seen.version}) if seen.version else (),
             "creation": seen.creation,
             "source": at_path(seen.resource, ".spec.clone.cluster"),
@@ -65,7 +64,7 @@ async def cluster(request: PageRequest) -> Page:
             "offers": await request.offers(),
             "drawing": draw(seen.members.rows, endpoints),
             "entries": history[-LAST:][::-1],
-            "figures": await overview_charts(request, seen.members, str(seen.facts["cluster"]["volume"])),
+            "figures": await overview_charts(request, seen.members, seen.status.volume_size),
         },
         key,
         live=True,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -10,12 +11,14 @@ import pytest
 import yaml
 
 from pgherd.cli.changes.apply import ApplyOptions, apply
-from pgherd.cli.changes.plan import PlanOptions, facts_of, is_held_back, print_plan
+from pgherd.cli.changes.plan import PlanOptions, print_plan
 from pgherd.cli.changes.plan_files import preview
 from pgherd.cli.changes.set_fields import ChangeOptions, change
 from pgherd.cli.delete import DeletionOptions, delete
 from pgherd.cli.output import Format
+from pgherd.client.results.plans import HeldBack
 from pgherd.client.session import Session
+from pgherd.client.views.plans import plan_of
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
 from pgherd.kube.resources import NAMESPACES, POSTGRESQLS
@@ -123,11 +126,11 @@ async def test_only_an_idle_cluster_has_nothing_to_do(server: Server, folder: Pa
     write_cluster(folder, "acid-shop")
     await apply(server.invocation, [str(folder)], YES)
     session = Session(server.kube, "default")
-    facts = await facts_of(session, await preview_cluster(session, "acid-shop", ""), PlanOptions())
-    idle = facts | {"steps": [], "heldBack": []}
-    held = idle | {"heldBack": [{"what": "the new image", "because": "its check failed"}]}
-    for plan in (idle, held, idle | {"endsDeletionProtection": True}):
+    new = await plan_of(session, await preview_cluster(session, "acid-shop", ""))
+    idle = replace(new, steps=(), held_back=())
+    held = replace(idle, held_back=(HeldBack("the new image", "its check failed"),))
+    for plan in (idle, held, replace(idle, ends_deletion_protection=True)):
         capsys.readouterr()
         print_plan(plan, PlanOptions())
         assert ("nothing to do" in capsys.readouterr().out) is (plan is idle)
-        assert is_held_back(plan) is (plan is held)
+        assert plan.is_held_back is (plan is held)

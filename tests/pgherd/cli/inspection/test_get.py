@@ -147,6 +147,6 @@ async def test_a_problem_and_an_unread_version_in_another_namespace_are_named(se
 
 @pytest.mark.system
 async def test_doctor_checks_this_machine_only_on_request_if_another_cluster_answers(server):
-    assert list(yaml.safe_load((await server.pgherd("doctor", "-o", "yaml")).out)) == ["cluster"]
+    assert yaml.safe_load((await server.pgherd("doctor", "-o", "yaml")).out)["machine"] is None
     asked = await server.pgherd("doctor", "--machine", "-o", "yaml")
-    assert list(yaml.safe_load(asked.out)) == ["this machine", "cluster"]
+    assert [part for part, checks in yaml.safe_load(asked.out).items() if checks] == ["machine", "cluster"]
