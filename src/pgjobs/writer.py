@@ -117,7 +117,7 @@ class Record(NamedTuple):
     consent: str = ""
     """The last confirmation of ``pgherd promote`` that the source is gone, once it has been used or refuted."""
     rival: str = ""
-    """``HOST:PORT`` of the previous source, after a promotion that it has not agreed to."""
+    """``HOST:PORT`` of the previous source, after a promotion that it has not agreed to. A demotion keeps it."""
     promoted_at: int = 0
     """The time of the last promotion without a handover. Of two such primaries, the later one prevails."""
     replaces: bool = False

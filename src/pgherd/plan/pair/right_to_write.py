@@ -15,7 +15,7 @@ Primary with ``standby``  The source follows and does not claim. This primary   
                           has the source's end.                                 end.
 Demoted, without an end   The last primary or its synchronous replicas answer.  Record the highest position.
 Holds                     The source claims too. Or it asks, and this cluster   Name the source, one above both
-                          does not.                                             turns.
+                          does not, or took the right without its consent.      turns.
 Asks and holds            The leader has both ends and the source's WAL.        Promote.
 Asks                      The source has no record, and follows. The leader     Promote.
                           has its own end and the source's WAL.
@@ -185,12 +185,12 @@ def decide(own: Own, source: Source, now: int) -> Decision:
         return Decision(Action.STOP_WRITES, stopped._replace(witnesses=_witnesses(own)))
     if own.record is not None:
         record = _of_primary(own, record, leader, source)
-    action = Action.KEEP_ROLE if own.wants_writes else _demotion(leader, source)
+    action = Action.KEEP_ROLE if own.wants_writes else _demotion(record, leader, source)
     if action is Action.DEMOTE and (own.record is None or (leader is not None and not leader.shows_record)):
         # Patroni demotes before it reloads. Without a record, the source would not wait for a handover.
         return Decision(Action.AWAIT_DEMOTION, record._replace(holder=own.uid))
     if action is Action.DEMOTE:
-        return Decision(action, _demoted(record)._replace(end=None, witnesses=_witnesses(own)))
+        return Decision(action, _demoted(record)._replace(end=None, witnesses=_witnesses(own), rival=record.rival))
     return Decision(action, record if own.record is not None else None)
 
 
@@ -235,7 +235,7 @@ def _of_primary(own: Own, record: Record, leader: Server | None, source: Source)
     return record._replace(rival="", replaces=False) if is_settled else record
 
 
-def _demotion(leader: Server | None, source: Source) -> Action:
+def _demotion(record: Record, leader: Server | None, source: Source) -> Action:
     if leader is None or not leader.accepts_writes:
         return Action.AWAIT_LEADER
     if not isinstance(source, SourceServer):
@@ -245,7 +245,8 @@ def _demotion(leader: Server | None, source: Source) -> Action:
     their_end = binding_end(source.record, source.position.identifier)
     if source.accepts_writes or not leader.position.reaches(their_end or ZERO):
         return Action.REFUSE_TO_DISCARD
-    if source.claims or their_end is None:
+    # A rival that still watches has not seen this cluster write, so it may have decided to take an earlier handover.
+    if source.claims or their_end is None or (record.rival and source.record is not None and source.record.watches):
         return Action.AWAIT_HANDOVER
     return Action.DEMOTE if source.follows else Action.AWAIT_FOLLOWER
 
@@ -260,7 +261,8 @@ def _demoted(record: Record) -> Record:
 
 def _as_standby(own: Own, record: Record, leader: Server | None, source: Source, now: int) -> Decision:
     if record.replaced_by and own.source_address:
-        record = record._replace(replaced_by="")
+        # The successor may have stopped meanwhile, and handed the right back.
+        record = record._replace(replaced_by="", watches=True)
     own = own._replace(wants_writes=own.wants_writes and not record.replaced_by)
     record = _with_request(own, record, source, now)
     if leader is None and record.asks and record.end == ZERO and not isinstance(source, SourceServer):
@@ -290,8 +292,9 @@ def _as_standby(own: Own, record: Record, leader: Server | None, source: Source,
 
 def _with_request(own: Own, record: Record, source: Source, now: int) -> Record:
     """Record whether the cluster asks, and since when its source is silent. A sign of life refutes the consent."""
-    source_writes = isinstance(source, SourceServer) and source.accepts_writes
-    watches = not own.wants_writes and (record.asks or (record.watches and not source_writes))
+    # Until this cluster's writes have ended, the source may still yield to them.
+    has_taken_over = isinstance(source, SourceServer) and source.accepts_writes and record.end is not None
+    watches = not own.wants_writes and (record.asks or (record.watches and not has_taken_over))
     record = record._replace(asks=own.wants_writes, watches=watches)
     if not own.wants_writes or isinstance(source, SourceServer | Alive):
         return record._replace(silent_since=None, consent=own.consent)
@@ -326,14 +329,15 @@ def _holds(record: Record, theirs: Record | None) -> bool:
 
 
 def _must_hand_over(record: Record, source: SourceServer) -> bool:
-    is_asked = source.record is not None and source.record.asks and not record.asks
+    # A rival that asks may already have decided its promotion, so only its own handover can return the right.
+    is_asked = source.record is not None and source.record.asks and (not record.asks or bool(record.rival))
     return _holds(record, source.record) and (source.claims or is_asked)
 
 
 def _handed_over(record: Record, source: SourceServer) -> Record:
     theirs = source.record or Record("")
     turn = max(record.turn, theirs.turn) + 1
-    return record._replace(turn=turn, holder=theirs.cluster, watches=not source.accepts_writes)
+    return record._replace(turn=turn, holder=theirs.cluster, watches=not source.accepts_writes, rival="")
 
 
 def _with_answer(own: Own, record: Record, leader: Position, source: SourceServer) -> Decision:

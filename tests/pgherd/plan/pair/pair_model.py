@@ -270,12 +270,15 @@ class Pair:
             return all(one.writes for one in (a, b) if one.wants_writes and not one.is_replaced)
         pairs = ((a, b), (b, a))
         if a.writes and b.writes:
-            # With more edits, a patch can outlast three changes of the other cluster's role, which then forgets it.
-            return self.edits > 4
+            return False
         if a.is_replaced or b.is_replaced:
             return True  # it keeps its rows, and names the user's choices
         if world.note and any(one.writes and not one.wal.reaches(two.best.end) for one, two in pairs):
             return True  # both keep their rows until the user chooses
+        if world.note and not any(one.best.reaches(two.best.end) for one, two in pairs):
+            return True  # the same, after both were promoted during one silence and then demoted
+        if all(one.told.is_standby and not one.told.record.holder for one in (a, b)):
+            return True  # both were promoted in the same second, and have stopped for each other
         if a.wants_writes and b.wants_writes:
             return a.writes != b.writes and a.wal == b.wal
         has_all = all(one.wal.reaches(commit) for one in (a, b) for commit in world.commits)

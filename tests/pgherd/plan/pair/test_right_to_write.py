@@ -19,6 +19,7 @@ from tests.support.safety.interleavings import search
         pytest.param(Pair(faults=0, edits=3, stops=4), id="four stops", marks=pytest.mark.long),
         pytest.param(Pair(faults=2, edits=3), id="two faults", marks=pytest.mark.long),
         pytest.param(Pair((LOST,), faults=1, edits=6), id="six edits", marks=pytest.mark.long),
+        pytest.param(Pair((LOST,), faults=1, edits=8, commits=0), id="eight edits", marks=pytest.mark.long),
         pytest.param(Pair((LOST, "lagging leader"), faults=2, commits=2), id="two commits", marks=pytest.mark.long),
     ],
 )
