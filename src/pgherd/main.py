@@ -133,7 +133,9 @@ async def _operate(kube: Kube, options: Options) -> None:
         is_managed = owned_by(controller_id)
         live = LiveConfiguration(source, config)
         controller = replace(
-            assemble(observer, Clients(writing, http), recorder, config, is_managed), configuration=live
+            assemble(observer, Clients(writing, http), recorder, config, is_managed),
+            configuration=live,
+            seen_configuration=lambda: live.seen,
         )
         scope = Scope(_namespaces(environment, config, namespace), children_label=caches.label)
         served = Served(kube, controller, live, election, _start(options, source, patience))

@@ -5,6 +5,8 @@ The settings are in ``postgresql.pgherd``, which Patroni passes on unread. Chang
 
 from __future__ import annotations
 
+import hashlib
+from collections.abc import Mapping
 from enum import StrEnum
 
 SECTION = "pgherd"
@@ -23,11 +25,25 @@ KEPT_DEFAULTS = "kept_defaults"
 
 KNOWS_TAG = "settings"
 """Tag of a member whose image reads the section."""
+LOADED_TAG = "loaded"
+"""Tag with the :func:`settings_digest` of the dynamic configuration that the member has loaded."""
 STOP_TAG = "replayStop"
 """Tag with ``time``, the value of :data:`STOP_AT`, and ``state``. ``replayed`` says what made it too late.
 
 ``dropped`` names the databases whose files are gone, although the replay has stopped before that commit.
 """
+
+
+def settings_digest(dynamic: Mapping[str, object]) -> str:
+    """Return a digest of the section ``postgresql``, which has the parameters, the access rules and these settings."""
+    return hashlib.sha256(repr(_comparable(dynamic.get("postgresql"))).encode()).hexdigest()[:12]
+
+
+def _comparable(value: object) -> object:
+    """Patroni compares values as text, so it does not load a change from 100 to "100"."""
+    if not isinstance(value, Mapping):
+        return str(value)
+    return [(str(key), _comparable(value[key])) for key in sorted(value, key=str)]
 
 
 class StopState(StrEnum):

@@ -3071,6 +3071,25 @@ spec:
                 type: integer
                 format: int64
                 description: The generation last rolled out.
+              observedConfiguration:
+                type: object
+                description: The operator's configuration that this status is based on.
+                properties:
+                  kind:
+                    type: string
+                    description: OperatorConfiguration or ConfigMap.
+                  namespace:
+                    type: string
+                    description: Namespace of that object.
+                  name:
+                    type: string
+                    description: Name of that object.
+                  version:
+                    type: string
+                    description: A text that changes with each of its edits.
+                  rejected:
+                    type: boolean
+                    description: True if it is invalid, so an earlier version is in effect.
               readyMembers:
                 type: integer
                 description: Number of healthy members.

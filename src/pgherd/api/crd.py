@@ -95,6 +95,17 @@ _TENANTS = {
         },
     },
 }
+_SEEN_CONFIGURATION = {
+    "type": "object",
+    "description": "The operator's configuration that this status is based on.",
+    "properties": {
+        "kind": {"type": "string", "description": "OperatorConfiguration or ConfigMap."},
+        "namespace": {"type": "string", "description": "Namespace of that object."},
+        "name": {"type": "string", "description": "Name of that object."},
+        "version": {"type": "string", "description": "A text that changes with each of its edits."},
+        "rejected": {"type": "boolean", "description": "True if it is invalid, so an earlier version is in effect."},
+    },
+}
 _TEXTS = {"type": "array", "items": {"type": "string"}}
 _TIME = {"type": "string", "format": "date-time"}
 _USE = {
@@ -202,6 +213,7 @@ def postgresql_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
     status = _status(
         PostgresClusterStatus=summary,
         rolledOutGeneration={"type": "integer", "format": "int64", "description": "The generation last rolled out."},
+        observedConfiguration=_SEEN_CONFIGURATION,
         readyMembers={"type": "integer", "description": "Number of healthy members."},
         members={"type": "integer", "description": "Number of database pods, for the scale subresource."},
         selector={"type": "string", "description": "Label selector of the database pods, for autoscalers."},

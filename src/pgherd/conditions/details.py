@@ -31,8 +31,10 @@ class Details(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     """True if that obstacle does not end by itself."""
     awaits_window: bool = False
     """True if only a maintenance window holds the change back."""
+    loading: tuple[str, ...] = ()
+    """The members that have not loaded the changed configuration yet."""
     loading_until: str = ""
-    """The time by which each member has loaded the changed parameters, and knows whether it needs a restart."""
+    """The time by which they have, for an image that does not report this."""
     missing_files: str = ""
     """The warning that the image lacks files that the data needs."""
 

@@ -3,9 +3,10 @@
 Invariant: :attr:`LiveConfiguration.current` is always a complete, valid configuration. An invalid one changes nothing.
 Its errors go to the log, an event and, if the object has a status, the condition ``ConfigurationValid``.
 
-Options in :data:`AT_START` keep their value until a restart, which is reported in the same places. Any other change
-resyncs all clusters: only a plan shows which are affected, and an empty plan takes milliseconds (benchmarks/plan.py). A
-standby operator also reloads, but writes no events or status.
+Options in :data:`AT_START` keep their value until a restart, which is reported in the same places. Each edit
+resyncs all clusters, even a rejected one: their statuses name the version that they have seen, only a plan shows which
+are affected, and an empty plan takes milliseconds (benchmarks/plan.py). A standby operator also reloads, but writes no
+events or status.
 """
 
 from __future__ import annotations
@@ -24,8 +25,10 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.controllers.configuration import ConfigurationSource, content_of, read_configuration
 from pgherd.errors import Forbidden, ManifestError, NotFound, NotLeading, PgherdError
+from pgherd.facts.objects.config_and_storage import ConfigMap
 from pgherd.facts.objects.shared_objects import CustomObject, ObjectReference
 from pgherd.facts.objects.view import View, fields
+from pgherd.fields.seen_configuration import SeenConfiguration, configuration_version
 from pgherd.kube.caches import STEADY
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import NORMAL, WARNING, Recorder
@@ -64,7 +67,7 @@ def keeping(
 
 
 class LiveConfiguration:
-    """The ``current`` configuration, in effect ``since``. ``verdict`` is about the stored object, once seen."""
+    """The ``current`` configuration, in effect ``since``. ``verdict`` and ``seen`` are about the stored object."""
 
     def __init__(self, source: ConfigurationSource, current: OperatorConfiguration) -> None:
         self.current = current
@@ -73,7 +76,7 @@ class LiveConfiguration:
         self._ref = source.ref
         self._overrides = source.overrides
         self._store = Store(self._ref.resource, "") if self._ref is not None else None
-        self._seen: tuple[str, Mapping[str, Any]] | None = None
+        self.seen: SeenConfiguration | None = None if self._ref is not None else SeenConfiguration()
         self._pending_events: list[tuple[str, str, str]] = []
         self._logged: set[str] = set()
         self._news = asyncio.Event()
@@ -87,7 +90,7 @@ class LiveConfiguration:
         return self.verdict is not None and not self.verdict.valid
 
     async def follow(self, kube: Kube, wake: Callable[[], object], timing: Timing = STEADY) -> NoReturn:
-        """Apply changes until cancelled. Calls ``wake`` after each one that may affect clusters."""
+        """Apply changes until cancelled. Calls ``wake`` after each version of the object."""
         if self._ref is None or self._store is None:
             await asyncio.Event().wait()
             raise AssertionError("nothing sets it")
@@ -119,13 +122,14 @@ class LiveConfiguration:
         if view is None and change.old is None:
             return
         if view is None:
-            self._seen = None
             logger.warning("%s was deleted; the operator keeps its last configuration", self._ref)
             return
-        version = (view.metadata.uid, content_of(view))
-        if version == self._seen:
+        metadata = view.metadata
+        version = configuration_version(
+            metadata.uid, metadata.generation, view.data if isinstance(view, ConfigMap) else {}
+        )
+        if self.seen is not None and version == self.seen.version:
             return
-        self._seen = version
         try:
             config = read_configuration(view, self._overrides)
             previous = unusable_options(self.current)
@@ -134,8 +138,10 @@ class LiveConfiguration:
         except ManifestError as error:
             self._refuse(error)
         else:
-            self._take(config, version[1], wake)
+            self._take(config, content_of(view))
+        self.seen = SeenConfiguration(change.resource.kind, metadata.namespace, metadata.name, version, self.refused)
         self._news.set()
+        wake()
 
     def _refuse(self, error: ManifestError) -> None:
         faults = "; ".join(str(fault) for fault in error.faults)
@@ -144,7 +150,7 @@ class LiveConfiguration:
         logger.error("%s: %s", self._ref, message)
         self._pending_events.append((WARNING, "ConfigurationInvalid", message))
 
-    def _take(self, config: OperatorConfiguration, content: Mapping[str, Any], wake: Callable[[], object]) -> None:
+    def _take(self, config: OperatorConfiguration, content: Mapping[str, Any]) -> None:
         later = [path for path in differing(self.current, config) if path in AT_START]
         config = keeping(config, self.current, later)
         changed = differing(self.current, config)
@@ -161,7 +167,6 @@ class LiveConfiguration:
             message = f"options that changed: {', '.join(changed)}"
             logger.info("%s: %s; reconciling all clusters", self._ref, message)
             self._pending_events.append((NORMAL, "ConfigurationChanged", message))
-            wake()
         if later:
             message = f"restart the operator to apply {', '.join(later)}"
             self._pending_events.append((WARNING, "RestartNeeded", message))

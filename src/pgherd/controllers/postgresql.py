@@ -41,6 +41,7 @@ from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.key import Key
 from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.observed import Observed
+from pgherd.fields.seen_configuration import SeenConfiguration
 from pgherd.kube.queue import Priority, Queue
 from pgherd.kube.resources import (
     CLAIMS,
@@ -91,6 +92,8 @@ class Controller:
     rollout: Rollout
     dead_leaders: DeadLeaders
     tenants: TenantRounds
+    seen_configuration: Callable[[], SeenConfiguration | None] = SeenConfiguration
+    """The version of the object from which ``configuration`` comes; None until it is known."""
     deleted: dict[Key, PostgresqlResource] = field(default_factory=dict)
     """Resources whose deletion was observed. Only these are torn down; an unobserved deletion removes nothing."""
     recheck: set[Key] = field(default_factory=set)
@@ -279,7 +282,8 @@ class Controller:
         self, resource: PostgresqlResource, config: OperatorConfiguration, *, gone: bool
     ) -> PlannedPass:
         now = datetime.now(UTC)
-        observed = await self.observer.observe(resource.key, resource, config)
+        seen = self.seen_configuration() if self.configuration() is config else None
+        observed = replace(await self.observer.observe(resource.key, resource, config), configuration=seen)
         if gone or is_deleting(observed):
             planned = await computed(plan_tear_down, observed, config, now, gone=gone)
             if not gone and any(planned.plan.steps) and await deleted_with_crd(self.clients.kube, resource):

@@ -108,9 +108,10 @@ def _may_stall(resource: PostgresqlResource | None) -> bool:
 
 
 def _loads_parameters(resource: PostgresqlResource | None) -> bool:
-    """True while ``RolledOut`` waits for Patroni's next loop, which causes no event."""
+    """True while ``RolledOut`` waits for Patroni's next loop, which may cause no event."""
     condition = resource.condition(ConditionType.ROLLED_OUT) if resource is not None else None
-    return condition is not None and bool(details_of([condition], ConditionType.ROLLED_OUT).loading_until)
+    details = details_of([condition or {}], ConditionType.ROLLED_OUT)
+    return bool(details.loading or details.loading_until)
 
 
 def _time_left(planned: PlannedPass) -> float | None:

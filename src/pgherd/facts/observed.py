@@ -41,6 +41,7 @@ from pgherd.facts.trials import NO_RESULTS, TrialResults
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.volumes.member_volumes import MemberVolumes
 from pgherd.facts.volumes.volume_kinds import DATA, KINDS, WAL, VolumeKind
+from pgherd.fields.seen_configuration import SeenConfiguration
 from pgherd.fields.stops import Stop, stop_of
 from pgjobs.image_needs import Needs
 from pgjobs.keys import RECORDED_STORE
@@ -129,6 +130,8 @@ class Observed:
     uncached_claims: Mapping[str, PersistentVolumeClaim] = field(default_factory=dict)
     refusals: Refusals = field(default_factory=Refusals)
     has_deletion_policies: bool | Unknown = NOT_ASKED
+    configuration: SeenConfiguration | None = None
+    """The version of the operator's configuration that this pass works with, if that is known."""
 
     def refusal_of(self, child: View | None) -> str:
         """Quote why Kubernetes gives this child no pod or volume; empty if no refusal is known."""

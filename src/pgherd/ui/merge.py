@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from pgherd.facts.objects.merge_patch import merged
+from pgherd.facts.objects.merge_patch import merge_patch, merged
 
 Spec = Mapping[str, Any]
 
@@ -34,19 +34,6 @@ def rebase(begun: Spec, edited: Spec, present: Spec) -> Rebased:
         if _at(present, keys) != _at(begun, keys) and _at(present, keys) != _at(edited, keys)
     )
     return Rebased(spec, merge_patch(present, spec), collisions)
-
-
-def merge_patch(before: Spec, after: Spec) -> dict[str, Any]:
-    """Only what differs (RFC 7386): a null removes a field."""
-    patch: dict[str, Any] = {key: None for key in before if key not in after}
-    for key, value in after.items():
-        previous = before.get(key)
-        if isinstance(previous, Mapping) and isinstance(value, Mapping):
-            if below := merge_patch(previous, value):
-                patch[key] = below
-        elif value != previous:
-            patch[key] = value
-    return patch
 
 
 def _leaves(patch: Spec, above: tuple[str, ...] = ()) -> Iterator[tuple[str, tuple[str, ...]]]:

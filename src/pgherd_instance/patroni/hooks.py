@@ -53,6 +53,7 @@ TAGS = (
     full_volume.GUARD.tags,
     upgrade_pause.ESTIMATE.tags,
     member_settings.tags,
+    member_settings.LOADED.tags,
     inspection.tags,
     replay_stop.REPLAY_STOP.tags,
     data_writer.DATA_WRITER.tags,
@@ -68,7 +69,12 @@ PARAMETERS = (
     wal_summaries.SUMMARIES.switch_off,
 )
 """Each changes the server's parameters in place, given them and Patroni's section ``postgresql``."""
-BEFORE_CYCLE = (full_volume.GUARD.watch, upgrade_pause.ESTIMATE.watch, right_to_lead.CANDIDACY.watch)
+BEFORE_CYCLE = (
+    full_volume.GUARD.watch,
+    upgrade_pause.ESTIMATE.watch,
+    right_to_lead.CANDIDACY.watch,
+    member_settings.LOADED.note,
+)
 AFTER_CYCLE = (
     full_volume.GUARD.apply,
     wal_summaries.SUMMARIES.observe,
@@ -82,6 +88,7 @@ AFTER_CYCLE = (
     lost_commits.note_recovery,
     diverged_commits.GUARD.end_wait,
     state_stamp.renew,
+    member_settings.LOADED.hurry,
 )
 """Each takes ``Ha``. They run outside Patroni's handler for unexpected errors, so an exception ends Patroni."""
 

@@ -39,3 +39,21 @@ def test_an_edit_that_was_taken_back_has_failed(sent, state):
 @pytest.mark.parametrize(("year", "state"), [(2000, RolloutState.HELD_BACK), (2999, RolloutState.IN_PROGRESS)])
 def test_a_window_holds_nothing_back_after_pgherd_now(year, state):
     assert rollout_of(resource(WINDOW, **{MAINTENANCE_UNTIL: f"{year}-01-01T00:00:00Z"})).state is state
+
+
+@pytest.mark.parametrize(
+    ("present", "rejected", "patch", "state"),
+    [
+        ("one", False, None, RolloutState.DONE),
+        ("two", False, None, RolloutState.IN_PROGRESS),
+        ("two", True, None, RolloutState.IN_PROGRESS),
+        ("one", True, None, RolloutState.HELD_BACK),
+        ("one", True, {"spec": SPEC}, RolloutState.DONE),
+        (None, True, None, RolloutState.DONE),
+    ],
+)
+def test_a_status_counts_only_for_the_configuration_that_it_has_seen(present, rejected, patch, state):
+    cluster = resource(DONE)
+    seen = {"kind": "ConfigMap", "namespace": "ops", "name": "settings", "version": "one", "rejected": rejected}
+    cluster["status"]["observedConfiguration"] = seen
+    assert rollout_of(cluster, patch, {"ConfigMap ops/settings": present} if present else {}).state is state

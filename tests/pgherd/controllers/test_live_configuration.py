@@ -9,16 +9,20 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 
 from localkube.cluster import Cluster
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.configuration.options import all_options
 from pgherd.api.crd import crds
+from pgherd.client.session import ReadingSession
+from pgherd.client.views.rollouts import ConfigurationVersions
 from pgherd.conditions.table import CONDITIONS
 from pgherd.controllers.configuration import ConfigurationSource, load_configuration
 from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.errors import ManifestError
+from pgherd.fields.seen_configuration import OBSERVED_CONFIGURATION
 from pgherd.kube.budget import Budget
 from pgherd.kube.client import Kube, connect
 from pgherd.kube.events import Recorder
@@ -109,11 +113,17 @@ async def test_a_change_applies_at_once_and_triggers_passes(life: Life, source: 
     life.source = source
     life.create(docker_image="one:1")
     async with life.operating() as live:
-        assert (live().docker_image, life.woken) == ("one:1", 0)
+        assert (live().docker_image, life.woken) == ("one:1", 1)
+        assert live.seen is not None
+        first = live.seen
         life.change(docker_image="two:2")
         await until(lambda: live().docker_image == "two:2", "the new image")
-        assert life.woken == 1
+        assert life.woken == 2
         kind = "OperatorConfiguration" if source is OBJECT else "ConfigMap"
+        stale = {"status": {OBSERVED_CONFIGURATION: msgspec.structs.asdict(first)}}
+        versions = await ConfigurationVersions(ReadingSession(life.kube, NAMESPACE)).read([stale])
+        assert versions == {str(live.seen): live.seen.version}, "a client computes the operator's version"
+        assert (first.kind, first.version == live.seen.version) == (kind, False)
         desired = f"Normal {kind} options that changed: docker_image"
         await until(lambda: life.events().get("ConfigurationChanged") == desired, "an event names the option")
 
@@ -133,7 +143,7 @@ async def test_an_invalid_configuration_is_refused_completely_with_all_faults(
         life.change(docker_image="two:2", resync_period=bad, **nested)
         await until(lambda: live.verdict is not None and not live.verdict.valid, "it is refused")
         assert live() is before
-        assert life.woken == 0
+        assert (life.woken, live.seen and live.seen.rejected) == (2, True)
         assert live.verdict is not None
         for part in ("resync_period", "ready_wait_timeout", "the last valid configuration stays in effect"):
             assert part in live.verdict.message
@@ -147,7 +157,7 @@ async def test_an_invalid_configuration_is_refused_completely_with_all_faults(
         fixed = {"timeouts": {"ready_wait_timeout": None}} if source is OBJECT else {"ready_wait_timeout": None}
         life.change(resync_period="1h", **fixed)
         await until(lambda: live().docker_image == "two:2", "the fixed one is used")
-        assert life.woken == 1
+        assert (life.woken, live.seen and live.seen.rejected) == (3, False)
         if source is OBJECT:
             await until(lambda: life.condition().get("status") == "True", "the condition is healthy again")
 
@@ -227,7 +237,7 @@ async def test_other_configuration_objects_are_ignored(life: Life) -> None:
         )
         life.change(docker_image="two:2")
         await until(lambda: live().docker_image == "two:2", "ours")
-        assert life.woken == 1
+        assert life.woken == 2
 
 
 @pytest.mark.system

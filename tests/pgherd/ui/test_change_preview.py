@@ -2,8 +2,8 @@ from __future__ import annotations
 
 import yaml
 
+from pgherd.facts.objects.merge_patch import merge_patch
 from pgherd.ui.change_preview import editable, read
-from pgherd.ui.merge import merge_patch
 
 RESOURCE = {
     "apiVersion": "acid.zalan.do/v1",

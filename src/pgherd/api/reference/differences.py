@@ -79,7 +79,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {"required": None},
     ),
     Difference(
-        r"status\.(observedGeneration|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|tuning.*|tenants.*|audit.*|lastChange.*|conditions.*)",
+        r"status\.(observedGeneration|observedConfiguration.*|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|tuning.*|tenants.*|audit.*|lastChange.*|conditions.*)",
         "not available",
         "available",
         "see status",

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import textwrap
 import time
-from collections.abc import Sequence
-from dataclasses import dataclass
-
-import msgspec
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
@@ -15,7 +13,7 @@ from pgherd.cli.output import Format
 from pgherd.cli.selection import ClusterSelection
 from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
-from pgherd.client.views.rollouts import Rollout, RolloutState, rollout_of
+from pgherd.client.views.rollouts import ConfigurationVersions, Rollout, RolloutState, rollout_of
 from pgherd.client.waiting import attempts
 from pgherd.errors import Overloaded, PgherdError, TimedOut, Unreachable
 
@@ -27,22 +25,39 @@ PROGRESS_WIDTH = 200
 
 @dataclass(frozen=True)
 class WaitOptions:
-    """``timeout`` is in seconds. With 0, the clusters are read once. ``patch`` must stay in their manifests."""
+    """``timeout`` is in seconds. With 0, the clusters are read once. ``patch`` must stay in their manifests.
+
+    ``patches`` has instead one for each cluster, by NAMESPACE/NAME.
+    """
 
     timeout: float
     form: Format = Format.TABLE
     patch: Object | None = None
+    patches: Mapping[str, Object] = field(default_factory=dict)
+
+    def patch_for(self, cluster: Object) -> Object | None:
+        return self.patches.get("{namespace}/{name}".format_map(cluster["metadata"]), self.patch)
 
 
-async def wait(invocation: Invocation, selection: ClusterSelection, options: WaitOptions) -> None:
-    """Print the result. Raises PgherdError for a failure, and TimedOut if the clusters may still succeed."""
+async def wait(invocation: Invocation, selection: ClusterSelection, options: WaitOptions) -> list[Rollout]:
+    """Wait, print the result, and return it. Raises like :func:`require_done`."""
+    rollouts = await follow(invocation, selection, options)
+    output.result(rollouts, options.form)
+    require_done(rollouts, options)
+    return rollouts
+
+
+async def follow(invocation: Invocation, selection: ClusterSelection, options: WaitOptions) -> list[Rollout]:
+    """Return the states at the end of the wait, whatever they are. Tells the user which clusters are rolled out."""
     async with invocation.reading() as session:
         rollouts = await _follow(session, selection, options)
-    if options.form.for_programs:
-        output.data(msgspec.to_builtins(rollouts), options.form)
-    else:
-        for done in (one for one in rollouts if one.state is RolloutState.DONE):
-            output.say(f"{done.subject} is rolled out")
+    for done in (one for one in rollouts if one.state is RolloutState.DONE and not options.form.for_programs):
+        output.say(f"{done.subject} is rolled out")
+    return rollouts
+
+
+def require_done(rollouts: Sequence[Rollout], options: WaitOptions) -> None:
+    """Raises PgherdError for a failure, and TimedOut if the clusters may still succeed."""
     if failed := [one for one in rollouts if one.needs_user]:
         raise PgherdError(_describe(failed))
     if unfinished := [one for one in rollouts if one.state is not RolloutState.DONE]:
@@ -54,16 +69,18 @@ async def _follow(session: ReadingSession, selection: ClusterSelection, options:
     rollouts: list[Rollout] = []
     failing_since: dict[str, float] = {}
     outage: PgherdError | None = None
+    configurations = ConfigurationVersions(session)
     async for _ in attempts(options.timeout, PAUSE):
         try:
             clusters = await selection.require(session)
+            versions = await configurations.read(clusters)
         except (Unreachable, Overloaded) as error:
             if not rollouts:
                 raise
             outage = error
             continue
         earlier, now, outage = set(rollouts), time.monotonic(), None
-        rollouts = [rollout_of(cluster, options.patch) for cluster in clusters]
+        rollouts = [rollout_of(cluster, options.patch_for(cluster), versions) for cluster in clusters]
         failing_since = {one.subject: failing_since.get(one.subject, now) for one in rollouts if one.needs_user}
         is_done = all(one.state is RolloutState.DONE for one in rollouts)
         if is_done or any(now - since >= PATIENCE for since in failing_since.values()):

@@ -1,17 +1,21 @@
-"""Tells whether a cluster's changes are in effect, from its condition ``RolledOut`` alone."""
+"""Tells whether a cluster's changes are in effect, from its status and the version of the operator's configuration."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime
 from enum import StrEnum
 
 import msgspec
 
 from pgherd.client.objects import Object, conditions_of
+from pgherd.client.session import ReadingSession
 from pgherd.client.views.overview import describe_deletion, unprocessed
 from pgherd.conditions.details import details_of
 from pgherd.conditions.names import ConditionType, Reason
+from pgherd.errors import Forbidden
+from pgherd.fields.seen_configuration import SeenConfiguration, configuration_version, seen_configuration_in
+from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS
 from pgjobs.keys import MAINTENANCE_UNTIL
 from pgjobs.values import parse_time
 
@@ -47,14 +51,53 @@ class Rollout(msgspec.Struct, frozen=True, rename="camel"):
 _STATES: dict[str, RolloutState] = {Reason.BLOCKED: RolloutState.HELD_BACK, Reason.FAILING: RolloutState.FAILED}
 
 
-def rollout_of(resource: Object, patch: Object | None = None) -> Rollout:
+class ConfigurationVersions:
+    """Reads the present versions of the configurations that the statuses of clusters name.
+
+    One that the user may not read is asked for only once, and not awaited: that user has hardly just edited it.
+    """
+
+    def __init__(self, session: ReadingSession) -> None:
+        self._session = session
+        self._forbidden: set[str] = set()
+
+    async def read(self, clusters: Iterable[Object]) -> dict[str, str]:
+        """Return ``KIND NAMESPACE/NAME`` → version. Call this after reading the clusters."""
+        named = {str(seen): seen for one in clusters if (seen := seen_configuration_in(one.get("status"))).name}
+        versions = {name: await self._version(seen) for name, seen in named.items() if name not in self._forbidden}
+        return {name: version for name, version in versions.items() if version}
+
+    async def _version(self, seen: SeenConfiguration) -> str:
+        resource = CONFIG_MAPS.whole() if seen.kind == CONFIG_MAPS.kind else OPERATOR_CONFIGURATIONS.whole()
+        try:
+            found = await self._session.kube.find(resource.at(seen.namespace, seen.name))
+        except Forbidden:
+            self._forbidden.add(str(seen))
+            return ""
+        if found is None:
+            return ""
+        metadata = found["metadata"]
+        return configuration_version(metadata["uid"], metadata.get("generation", 0), found.get("data") or {})
+
+
+def rollout_of(resource: Object, patch: Object | None = None, versions: Mapping[str, str] | None = None) -> Rollout:
     """Judge a ``postgresql`` resource. A status of an earlier generation proves neither success nor failure.
 
-    ``patch`` is the merge patch whose effect is awaited. It has failed if someone has taken it back.
+    ``patch`` is the merge patch whose effect is awaited. It has failed if someone has taken it back. ``versions`` come
+    from :class:`ConfigurationVersions`. A rejected configuration does not hold back the effect of a patch.
     """
     metadata = resource["metadata"]
-    state = _state(resource) if _holds(resource, patch or {}) else (RolloutState.FAILED, TAKEN_BACK)
-    return Rollout(metadata["namespace"], metadata["name"], metadata.get("generation", 0), *state)
+    seen = seen_configuration_in(resource.get("status"))
+    version = (versions or {}).get(str(seen))
+    state, message = _state(resource)
+    if not _holds(resource, patch or {}):
+        state, message = RolloutState.FAILED, TAKEN_BACK
+    elif version not in (None, seen.version) and not describe_deletion(resource):
+        state, message = RolloutState.IN_PROGRESS, f"the operator has not yet applied the last edit of {seen} to it"
+    elif version and seen.rejected and state is RolloutState.DONE and not patch:
+        fix = f"correct the errors that kubectl describe -n {seen.namespace} {seen.kind.lower()} {seen.name} shows"
+        state, message = RolloutState.HELD_BACK, f"the operator has rejected {seen}. To fix: {fix}"
+    return Rollout(metadata["namespace"], metadata["name"], metadata.get("generation", 0), state, message)
 
 
 def _holds(stored: object, sent: object) -> bool:

@@ -9,7 +9,7 @@ from typing import Any
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Configuration
 from pgjobs import PROTOCOL, PROTOCOL_TAG, access_rules
-from pgjobs.member_settings import KNOWS_TAG, SECTION, STOP_TAG, StopState
+from pgjobs.member_settings import KNOWS_TAG, LOADED_TAG, SECTION, STOP_TAG, StopState, settings_digest
 
 
 @dataclass(frozen=True)
@@ -33,6 +33,12 @@ def present_settings(dynamic: Configuration) -> Mapping[str, Any]:
 
 def knows_settings(instance: Instance) -> bool:
     return instance.member is not None and bool(instance.member.tags.get(KNOWS_TAG))
+
+
+def has_loaded(instance: Instance, dynamic: Configuration) -> bool | None:
+    """True if the member works with this configuration, or knows that it needs a restart. None if it does not say."""
+    said = instance.member.tags.get(LOADED_TAG) if instance.member is not None else None
+    return None if said is None else bool(said == settings_digest(dynamic))
 
 
 def has_earlier_image(instance: Instance) -> bool:

@@ -28,6 +28,7 @@ from pgherd.facts.reports.jobs import switches_data
 from pgherd.facts.reports.read_only import defaults_to_read_only
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.audit import audit_in
+from pgherd.fields.seen_configuration import OBSERVED_CONFIGURATION, seen_configuration_in
 from pgherd.plan.databases.initialization import InitializeDatabase
 from pgherd.plan.databases.sql_steps import SqlStep
 from pgherd.plan.explain.diagnosis import cause, causes_of_all, state, why_missing, why_no_leader
@@ -47,7 +48,7 @@ from pgherd.plan.status.data_loss import GONE, data_volumes, describe_loss, desc
 from pgherd.plan.status.evidence import proved
 from pgherd.plan.status.facts import NOT_CREATED, StatusFacts
 from pgherd.plan.status.failures import member_failures, pod_failures
-from pgherd.plan.status.health import Conditions, reconciling, rolled_out, stalled
+from pgherd.plan.status.health import Conditions, describe_loading, reconciling, rolled_out, stalled
 from pgherd.plan.status.in_sync import in_sync_conditions
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.status.last_change import LAST_CHANGE, last_change, with_edited_fields
@@ -81,6 +82,7 @@ _MANAGED = (
     "members",
     "selector",
     TUNING,
+    OBSERVED_CONFIGURATION,
     "conditions",
 )
 
@@ -136,6 +138,7 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
     return {
         "PostgresClusterStatus": str(summary),
         "observedGeneration": facts.generation,
+        **_configuration(facts),
         ROLLED_OUT: facts.generation if is_rolled_out else facts.previous.get(ROLLED_OUT, 0),
         **dict(zip(_COLUMNS, _columns(facts.observed), strict=True)),
         "members": len(facts.observed.instances),
@@ -146,6 +149,13 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
         LAST_CHANGE: msgspec.structs.asdict(change),
         "conditions": [with_edited_fields(condition, change) for condition in written],
     }
+
+
+def _configuration(facts: StatusFacts) -> dict[str, Any]:
+    """Return the field, unless no operator of this cluster has had a configuration object."""
+    seen = facts.observed.configuration or seen_configuration_in(facts.previous)
+    is_needed = seen.name or OBSERVED_CONFIGURATION in facts.previous
+    return {OBSERVED_CONFIGURATION: msgspec.structs.asdict(seen)} if is_needed else {}
 
 
 def _columns(observed: Observed) -> tuple[int, str, str]:
@@ -367,6 +377,8 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
     if facts.changing and (facts.missing or unhealthy):
         waiting = [*unhealthy, *([f"{facts.missing} more"] if facts.missing else [])]
         return DerivedCondition(kind, True, reason, f"waiting for {', '.join(waiting)}")
+    if facts.changing and facts.created and facts.loading:
+        return DerivedCondition(kind, True, reason, describe_loading(facts.loading))
     if plan.faults:
         message = "ConfigurationValid names the part of the manifest that cannot be used; the rest is carried out"
         return DerivedCondition(kind, False, Reason.INVALID, message)

@@ -8,7 +8,7 @@ generation of the manifest, so a correction is not judged by the failure that it
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from itertools import pairwise
@@ -18,6 +18,7 @@ import msgspec
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.conditions.details import Details, details_of
 from pgherd.facts.instances import Instance
+from pgherd.facts.reports.member_settings import has_loaded
 from pgherd.facts.verdicts import Outcome, Scope
 from pgherd.plan.plan import NEW_TEMPLATE, Blocked, DerivedCondition, describe_blocked
 from pgherd.plan.status.facts import StatusFacts
@@ -107,16 +108,25 @@ def rolled_out(
     Unlike that, it also covers changes of the operator's configuration that have not begun, and parameters that Patroni
     has stored but not loaded.
     """
-    verdict = _rollout_verdict(facts, conditions, work)
-    if not (until := _loading_until(facts, now)):
-        return verdict
-    if verdict.status:
-        verdict = DerivedCondition(verdict.type, False, Reason.UPDATING, "the members load the new parameters")
-    return replace(verdict, details=msgspec.structs.replace(verdict.details, loading_until=until))
+    verdict, loading, until = _rollout_verdict(facts, conditions, work), facts.loading, _loading_until(facts, now)
+    if verdict.status and (loading or until):
+        verdict = DerivedCondition(verdict.type, False, Reason.UPDATING, describe_loading(loading))
+    return replace(
+        verdict, details=msgspec.structs.replace(verdict.details, loading=tuple(loading), loading_until=until)
+    )
+
+
+def describe_loading(members: Sequence[str]) -> str:
+    return f"waiting for {', '.join(members) or 'the members'} to load the new configuration"
 
 
 def _loading_until(facts: StatusFacts, now: datetime) -> str:
-    """Return the end of Patroni's loop after a change of parameters, if that lies ahead. Members do not report it."""
+    """Return the end of Patroni's loop after a change of parameters, if that lies ahead.
+
+    Only a member that does not report what it has loaded, such as Spilo, needs this timer.
+    """
+    if all(has_loaded(one, facts.observed.dynamic) is not None for one in facts.observed.instances):
+        return ""
     for step, following in pairwise(facts.plan.steps):
         sets_parameters = isinstance(step, PatchDynamicConfiguration) and "parameters" in (
             step.patch.get("postgresql") or {}

@@ -1,4 +1,7 @@
-"""Applies the operator's settings for logins and synchronous standbys (:mod:`pgjobs.member_settings`)."""
+"""Applies the operator's settings for logins and synchronous standbys, and reports which settings are loaded.
+
+See :mod:`pgjobs.member_settings`.
+"""
 
 from __future__ import annotations
 
@@ -10,10 +13,20 @@ from typing import Any
 from patroni import global_config
 
 from pgherd_instance.config.access_rules import KEY, RuleSources
+from pgherd_instance.patroni.fixes import missed_settings
 from pgherd_instance.system.patching import Original, wrap
 from pgjobs import PROTOCOL, PROTOCOL_TAG
 from pgjobs.access_rules import TAG
-from pgjobs.member_settings import ACCESS_RULES, CERTIFICATE_ROLES, KNOWS_TAG, SECTION, SYNCHRONOUS_TIMEOUT, ZONES
+from pgjobs.member_settings import (
+    ACCESS_RULES,
+    CERTIFICATE_ROLES,
+    KNOWS_TAG,
+    LOADED_TAG,
+    SECTION,
+    SYNCHRONOUS_TIMEOUT,
+    ZONES,
+    settings_digest,
+)
 
 logger = logging.getLogger(__name__)
 
@@ -37,6 +50,36 @@ class Stalls:
 
 
 _STALLS = Stalls()
+
+
+class LoadedSettings:
+    """Publishes which dynamic configuration this member has loaded. Patroni does that between two cycles.
+
+    Invariant: the tag changes only after Patroni has compared the new settings with the server. So the member's entry
+    in the store that has the new tag also has each pending restart.
+    """
+
+    def __init__(self) -> None:
+        self._loaded = self._announced = ""
+
+    def note(self, ha: Any) -> None:
+        """Call this before a cycle. Other threads ask for the tags in the middle of a reload."""
+        if missed_settings.is_settled():
+            self._loaded = settings_digest(ha.patroni.config.dynamic_configuration)
+
+    def hurry(self, ha: Any) -> None:
+        """Call this after a cycle. If a change is about to be loaded, the next cycle publishes it at once."""
+        stored = ha.cluster.config if ha.cluster else None
+        if stored and stored.data and (digest := settings_digest(stored.data)) != self._announced:
+            self._announced = digest
+            if digest != self._loaded:
+                ha.wakeup()
+
+    def tags(self, _ha: Any) -> dict[str, Any]:
+        return {LOADED_TAG: self._loaded or "nothing"}
+
+
+LOADED = LoadedSettings()
 
 
 def install() -> None:

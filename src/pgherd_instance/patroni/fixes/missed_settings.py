@@ -24,6 +24,16 @@ def install() -> None:
     wrap("patroni.postgresql.Postgresql.check_startup_state_changed", _compare_after_startup)
 
 
+def is_settled() -> bool:
+    """True if no reload runs or waits for its repetition. It does not block."""
+    if not _reloading.acquire(blocking=False):
+        return False
+    try:
+        return not _missed
+    finally:
+        _reloading.release()
+
+
 def _reload(reload_config: Original, server: Any, config: dict[str, Any], sighup: bool = False) -> None:
     with _reloading:
         last_change = server._state_entry_timestamp

@@ -15,6 +15,7 @@ from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.plan.plan import Blocked, Plan, Section
 from pgherd.plan.status.derive import StatusFacts, derive_status
 from pgherd.plan.steps import PatchDynamicConfiguration, Wait
+from pgjobs.member_settings import settings_digest
 from tests.pgherd.plan.statuses import CHANGE, NOW, account, told
 from tests.pgherd.plan.worlds import CRASHING, KEY, LEADER, PREVIOUS, REPLICA, STARTING, One, decoded, make_cluster
 from tests.support.kube.argo_cd import assess
@@ -283,12 +284,32 @@ def test_rolled_out_tells_at_once_whether_waiting_helps(
     assert told(life.status)["RolledOut"].partition(":")[0] == verdict
 
 
-def test_a_parameter_is_rolled_out_only_after_patronis_next_loop(life: Life) -> None:
+def test_a_change_ends_only_when_each_member_has_loaded_it(life: Life) -> None:
+    life.generation = 2
+    digest = settings_digest(life.facts(LEADER, REPLICA).observed.dynamic)
+    leader, late = LEADER.but(tags={"loaded": digest}), REPLICA.but(tags={"loaded": "earlier"})
+    assert life.see(leader, late) == life.see(leader, late, after=3600) == "Updating Reconciling Progressing"
+    assert told(life.status)["RolledOut"] == "False Updating: waiting for acid-demo-1 to load the new configuration"
+    assert life.status["rolledOutGeneration"] == 1
+    assert life.see(leader, REPLICA.but(tags={"loaded": digest})) == HEALTHY
+    assert (told(life.status)["RolledOut"], life.status["rolledOutGeneration"]) == ("True AsWanted", 2)
+    assert life.see(leader, late) == HEALTHY, "a change of the operator's configuration has no generation"
+    assert told(life.status)["RolledOut"].startswith("False Updating")
+
+
+def test_the_digest_of_settings_compares_as_patroni_does() -> None:
+    def digest(**parameters: object) -> str:
+        return settings_digest({"postgresql": {"parameters": parameters}})
+
+    assert digest(a=1, b="2") == digest(b=2, a="1") != digest(a=1, b=3)
+
+
+def test_without_reports_a_parameter_is_rolled_out_after_patronis_next_loop(life: Life) -> None:
     patch = {"postgresql": {"parameters": {"max_connections": 150}}}
     steps = (PatchDynamicConfiguration(reason="", cluster="", patch=patch, addresses=()), Wait(reason="", seconds=12))
     life.generation = 2
     life.write(replace(life.facts(LEADER, REPLICA), plan=Plan(KEY, (Section("configuration", steps),))))
     life.see(LEADER, REPLICA, after=11)
-    assert told(life.status)["RolledOut"] == "False Updating: the members load the new parameters"
+    assert told(life.status)["RolledOut"] == "False Updating: waiting for the members to load the new configuration"
     life.see(LEADER, REPLICA, after=1)
     assert told(life.status)["RolledOut"] == "True AsWanted"
