@@ -92,7 +92,7 @@ class Historian:
         first = self._configured.get(observed.key) is not config
         self._configured[observed.key] = config
         unwritten = self._note_settings(planned, config) or observed.key in self._unwritten
-        quiet = not planned.plan.effects and self._at_rest.get(observed.key) == state
+        quiet = not planned.plan.effects and not first and self._at_rest.get(observed.key) == state
         if quiet and not unwritten and not self.forecasts.is_ready(observed.key):
             return ()
         previous, record = await computed(self._caught_up, resource, state.leadership, times)
@@ -104,12 +104,16 @@ class Historian:
             return failovers
         record = self.forecasts.added(observed.key, record)
         record = note_results(record, observed.operations or ())
+        waits = causes.has_to_wait(planned.plan, observed.rollout_wait_reason)
+        news = News(self._settings_of(config), first, waits=waits, operations=observed.operations or ())
         if planned.plan.effects or causes.is_changed(record, resource):
             self._at_rest.pop(observed.key, None)
-            record = await self._undertake(planned, config, record, first=first)
+            record = causes.deferring(await self._undertake(planned, config, record, news), news)
         elif planned.plan.wait is None and not planned.unsettled:
-            record = recording.rest(record, map(str, planned.plan.blocked), times)
+            record = recording.rest(causes.deferring(record, news), map(str, planned.plan.blocked), times)
             self._at_rest[observed.key] = state
+        elif waits:
+            record = causes.deferring(record, news)
         record = self.pauses.follow(planned, record)
         if unwritten or _is_worth_writing(previous, record):
             await self._write(resource, record, config)
@@ -177,12 +181,11 @@ class Historian:
         return load(stored.data) if stored is not None else Ledger()
 
     async def _undertake(
-        self, planned: PlannedPass, config: OperatorConfiguration, record: Ledger, *, first: bool
+        self, planned: PlannedPass, config: OperatorConfiguration, record: Ledger, news: News
     ) -> Ledger:
-        """Add the plan's steps and their causes. ``first`` marks the first pass with this configuration."""
+        """Add the plan's steps and their causes."""
         resource, times = planned.observed.resource, Times(datetime.now(UTC), self.leading_since)
         assert resource is not None
-        news = News(self._settings_of(config), first, operations=planned.observed.operations or ())
         if causes.is_changed(record, resource):
             news = replace(news, writer=await self._writer(resource))
         reasons, begun = await computed(_begun, record, resource, planned.plan, news, times)
@@ -279,7 +282,7 @@ def _is_worth_writing(previous: Ledger, record: Ledger) -> bool:
     # An operator that starts later needs the leader to report the failovers that it has missed.
     if (record.number, record.timeline, record.leader) != (previous.number, previous.timeline, previous.leader):
         return True
-    if not before:
+    if not before or record.deferred != previous.deferred:
         return True
     pairs = zip(previous.entries, record.entries, strict=False)
     if any((old.forecast, old.causes) != (new.forecast, new.causes) for old, new in pairs):

@@ -29,6 +29,8 @@ from pgjobs.values import parse_time
 HIDDEN = "…"
 """Placeholder for a value that may be secret."""
 NOT_SHOWN = "a redacted value changed, such as an environment variable or a key"
+DEFERRED = 5
+"""Number of changes of the configuration that are kept for steps that wait."""
 
 
 @dataclass(frozen=True)
@@ -36,11 +38,13 @@ class News:
     """Inputs of a pass other than the manifest.
 
     ``settings`` is the operator's configuration. ``writer`` is the manifest's last field manager and time, if known.
-    ``first`` is true for the cluster's first pass with these settings; they do not cause later passes.
+    ``first`` is true for the cluster's first pass with these settings; they do not cause later passes, unless their
+    steps have to wait (:func:`deferring`). ``waits`` is true while some do.
     """
 
     settings: Mapping[str, Any] = field(default_factory=dict)
     first: bool = False
+    waits: bool = field(default=False, kw_only=True)
     writer: tuple[str, datetime | None] = ("", None)
     operations: Sequence[PostgresOperation] = ()
 
@@ -64,9 +68,30 @@ def causes_of(ledger: Ledger, resource: PostgresqlResource, plan: Plan, news: Ne
     elif not ledger.entries and msgspec.json.decode(resource.status) in (None, "", {}, UNPROCESSED):
         created = resource.metadata.creation_timestamp
         causes.append(Cause(Origin.CREATION, at=parse_time(created), edits=(creation_of(fields(resource.spec)),)))
-    if news.first and ledger.settings and (changes := compare("", ledger.settings, news.settings)):
-        causes.append(Cause(Origin.CONFIGURATION, changes))
-    return tuple(causes)
+    causes += _new_settings(ledger, news)
+    resumed = ledger.deferred if not news.waits and (causes or ledger.open is None) else ()
+    return (*resumed, *causes)
+
+
+def _new_settings(ledger: Ledger, news: News) -> tuple[Cause, ...]:
+    changes = compare("", ledger.settings, news.settings) if news.first and ledger.settings else ()
+    return (Cause(Origin.CONFIGURATION, changes),) if changes else ()
+
+
+def has_to_wait(plan: Plan, rollout_wait: str) -> bool:
+    """True if a change waits for other clusters or for a maintenance window. It then begins without a new cause."""
+    return any(item.awaits_window or item.because == rollout_wait for item in plan.blocked)
+
+
+def deferring(ledger: Ledger, news: News) -> Ledger:
+    """Keep the changes of the configuration while steps wait, so that a later entry can name them."""
+    if not news.waits:
+        return msgspec.structs.replace(ledger, deferred=()) if ledger.deferred else ledger
+    under_way = (cause for cause in (ledger.open.causes if ledger.open else ()) if cause.origin is Origin.CONFIGURATION)
+    new = (*(cause for cause in under_way if cause not in ledger.deferred), *_new_settings(ledger, news))
+    if not new:
+        return ledger
+    return msgspec.structs.replace(ledger, deferred=(*ledger.deferred, *new)[-DEFERRED:], settings=dict(news.settings))
 
 
 def _unless_recorded(ledger: Ledger, writer: tuple[str, datetime | None]) -> tuple[str, datetime | None]:

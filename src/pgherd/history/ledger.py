@@ -167,6 +167,11 @@ class Entry(msgspec.Struct, frozen=True, omit_defaults=True):
         return any(step.impact == Impact.NO_MEMBERS for step in self.steps)
 
     @property
+    def paused_at_least(self) -> float:
+        """Total seconds of the pauses that were measured."""
+        return sum(step.paused or 0 for step in self.steps)
+
+    @property
     def paused(self) -> float | None:
         """Total seconds without writes; None if a possible pause was not measured."""
         if self.failed_over:
@@ -180,7 +185,8 @@ class Ledger(msgspec.Struct, frozen=True, omit_defaults=True):
 
     ``spec``, ``generation`` and ``settings`` are the manifest and operator configuration last reconciled, with secrets
     redacted. ``timeline`` is the latest known timeline, and ``leader`` its primary; both are unset until a primary has
-    answered. ``requested`` is when that primary was last seen with a request to hand over.
+    answered. ``requested`` is when that primary was last seen with a request to hand over. ``deferred`` has the
+    changes of the configuration whose steps wait for other clusters or for a maintenance window.
     """
 
     number: int = 1
@@ -191,6 +197,7 @@ class Ledger(msgspec.Struct, frozen=True, omit_defaults=True):
     timeline: int = 0
     leader: str = ""
     requested: datetime | None = None
+    deferred: tuple[Cause, ...] = ()
 
     @property
     def open(self) -> Entry | None:

@@ -46,6 +46,8 @@ def impact(entry: Entry) -> str:
     parts = [kind if count == 1 else f"{kind} ({count})" for kind, count in noticed.items()]
     if entry.paused:
         parts.append(f"writes paused {number(entry.paused)} s")
+    elif entry.paused_at_least:
+        parts.append(f"writes paused at least {number(entry.paused_at_least)} s")
     elif entry.paused is None and not entry.in_progress:
         parts.append("pause not measured")
     if entry.waited != 0:
@@ -126,6 +128,8 @@ def deviations(entry: Entry) -> tuple[tuple[str, ...], tuple[str, ...]]:
 def _writes(entry: Entry) -> str:
     if entry.stopped:
         return "the database was stopped"
+    if entry.paused is None and entry.paused_at_least:
+        return f"writes paused for {entry.paused_at_least:g} s, and a further pause was not measured"
     if entry.paused is None:
         return "the write pause was not measured"
     return f"writes paused for {entry.paused:g} s" if entry.paused else "writes were not interrupted"

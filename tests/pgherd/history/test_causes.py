@@ -12,9 +12,9 @@ from pgherd.columns import UNPROCESSED
 from pgherd.facts.key import Key
 from pgherd.facts.objects.metadata import Metadata
 from pgherd.facts.objects.postgresql import PostgresqlResource
-from pgherd.history.causes import NOT_SHOWN, News, causes_of, handled, last_writer, settings_of
+from pgherd.history.causes import NOT_SHOWN, News, causes_of, deferring, handled, last_writer, settings_of
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin
-from pgherd.history.recording import Times, begin
+from pgherd.history.recording import Times, begin, rest
 from pgherd.history.sentences import reasons
 from pgherd.plan.plan import Plan
 from tests.pgherd.desired.contexts import configuration
@@ -98,6 +98,21 @@ def test_the_operators_settings_are_a_cause_in_the_first_pass_with_them() -> Non
         'kubernetes: - {"pod_service_account_name": "pods"}',
     ]
     assert causes_of(replace(ledger, entries=(ENTRY,)), resource(1), NOTHING, News(after)) == ()
+
+
+@pytest.mark.parametrize("has_first_steps", [False, True])
+def test_settings_whose_steps_had_to_wait_are_the_cause_of_those_steps(has_first_steps: bool) -> None:
+    cluster, old, new, times = resource(1), {"docker_image": "one"}, {"docker_image": "two"}, Times(AT, AT)
+    ledger = handled(Ledger(number=2, entries=(ENTRY,)), cluster, old)
+    if has_first_steps:
+        first = causes_of(ledger, cluster, NOTHING, News(new, first=True))
+        ledger = begin(handled(ledger, cluster, new), NOTHING, first, times)
+    for is_first in (True, False, True):  # the last pass is that of a new operator process
+        ledger = rest(deferring(ledger, News(new, is_first, waits=True)), ["the new pod template"], times)
+    assert causes_of(ledger, cluster, NOTHING, News(new, waits=True)) == (), "an unrelated repair meanwhile"
+    (cause,) = causes_of(ledger, cluster, NOTHING, News(new))
+    assert [str(change) for change in cause.changes] == ['docker_image: "one" → "two"']
+    assert causes_of(deferring(ledger, News(new)), cluster, NOTHING, News(new)) == ()
 
 
 def test_a_reinitialized_replica_is_attributed_to_its_operation_and_not_to_the_previous_change() -> None:

@@ -17,7 +17,7 @@ from pgherd.history.failovers import (
     timelines,
 )
 from pgherd.history.ledger import Cause, Entry, Ledger, Origin, RecordedStep
-from pgherd.history.sentences import outcome, reason, reasons, title
+from pgherd.history.sentences import impact, outcome, reason, reasons, title
 from pgherd.plan.steps import Impact
 
 NOW = datetime(2026, 12, 17, 12, tzinfo=UTC)
@@ -50,6 +50,13 @@ def test_a_failover_is_never_reported_as_without_impact() -> None:
     unmeasured = "the write pause was not measured"
     assert list(outcome(alone)) == [unmeasured]
     assert list(outcome(during)) == [unmeasured, "not in the forecast: another member took over"]
+
+
+def test_a_failover_does_not_hide_a_measured_pause() -> None:
+    alone = note_failovers(Ledger(timeline=1), read_changes(patronis((1, NOW))), NOW).entries[0]
+    during = structs.replace(alone, steps=(RecordedStep("restart", "", "Restart", NOW, ended=True, paused=7),))
+    assert (during.paused, impact(during)) == (None, "writes paused at least 7 s")
+    assert list(outcome(during)) == ["writes paused for 7 s, and a further pause was not measured"]
 
 
 def test_the_first_observation_reports_no_past_failovers() -> None:

@@ -12,6 +12,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from pgherd.facts.records.template_check import SKIP
+from pgherd.history.sentences import reasons
 from pgjobs.keys import CHECK_OVERRIDE, ROLLOUT_GROUP, ROLLOUT_SLOT
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually, platform
@@ -103,9 +104,11 @@ def test_a_later_group_waits_for_the_canary(at_once: int) -> None:
         assert [last.uids(), second.uids()] == before
 
         place.settings(docker_image=image, enable_shm_volume=False)
-        eventually(lambda: len(steps(place)) == len(names), "each is recreated")
         done(place, "wait")
         assert steps(place) == list(reversed(names))
+        for cluster in (last, second, canary):
+            (entry,) = (one for one in cluster.history() if any(step.kind == "RecreatePod" for step in one.steps))
+            assert "enable_shm_volume" in " ".join(reasons(entry)), cluster.name
 
 
 def test_a_wait_ends_with_its_obstacle_and_succeeds_after_the_cure() -> None:
