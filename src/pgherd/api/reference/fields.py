@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from pgherd.api.configuration.compat import displayed
-from pgherd.api.configuration.crd_form import default_configuration
+from pgherd.api.configuration.crd_form import default_configuration, parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.options import all_options
 from pgherd.api.crd import crds
@@ -36,10 +36,21 @@ def fields() -> dict[str, Any]:
     """The content of ``fields.json``, see :class:`pgherd.fields.explanation.Fields`."""
     return {
         "kinds": {kind: {"names": list(names), "schema": schema} for kind, (schema, names) in schemas().items()},
-        "options": option_defaults(default_configuration()),
+        "options": _built_in_defaults(),
         "inherited": dict(OPTIONS),
         "meanings": dict(MEANINGS),
     }
+
+
+def _built_in_defaults() -> dict[str, tuple[str, str]]:
+    """Like :func:`option_defaults`. Names the value of an OperatorConfiguration without the section, if it differs."""
+    defaults = option_defaults(default_configuration())
+    empty = parse_operator_configuration({"metadata": {"name": "empty"}, "configuration": {}})
+    for path, option in all_options().items():
+        (value, origin), without = defaults[path], _default(empty, path)
+        if option.section and without != value:
+            defaults[path] = value, f"{origin}; {without} if the OperatorConfiguration has no section {option.section}"
+    return defaults
 
 
 def option_defaults(config: OperatorConfiguration) -> dict[str, tuple[str, str]]:
