@@ -123,6 +123,7 @@ def configuration(settings: LocalSettings) -> dict[str, Any]:
             "enable_backup_proof": True,
             "backup_proof_schedule": PROOFS,
             "kubernetes": {"watched_namespace": "*", "enable_finalizers": True},
+            "teams_api": {"enable_teams_api": False},
             "connection_pooler": {"connection_pooler_image": image(POOLER)},
             "logical_backup": {"logical_backup_docker_image": image(LOGICAL_BACKUP)},
         },
