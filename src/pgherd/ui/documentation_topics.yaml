@@ -39,6 +39,7 @@ changes#change-the-operator-configuration: global settings defaults for all clus
 changes#volumes: increase expand resize grow shrink disk storage pvc size, storage class, iops
 deletion: remove cluster keep data pvc, prevent accidental deletion, protection, finalizer stuck terminating
 history: why did it restart fail over, what happened, who changed, audit events
+fleet: audit many clusters, inventory compliance report, list versions superusers expiry, labels, canary rollout order
 changes#the-command-line: cli kubectl plugin, shell completion, k9s
 schema-changes#rehearse: test try schema migration before production, will alter table lock block, ddl dry run, writable clone
 schema-changes#migrate: zero downtime schema migration, run alembic flyway django migrations safely, add column index, lock_timeout

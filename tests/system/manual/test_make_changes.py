@@ -27,18 +27,39 @@ def test_changes() -> None:
 
 def test_scripts() -> None:
     with reading("scripts.md") as reader:
-        for name in ("acid-ledger", "acid-wiki", "acid-shop"):
-            reader.turn_to(name, **PLAIN)
-            reader.write(f"clusters/{name}.yaml", reader.manifest())
+        reader.turn_to("acid-shop", **PLAIN)
+        reader.write("clusters/acid-shop.yaml", reader.manifest())
         reader.shell("pgherd apply -f clusters/ --wait")
         reader.run("max_connections=150", wait=False)
         assert reader.sql("SHOW max_connections") == "150"
+
+
+def test_fleet() -> None:
+    with reading("fleet.md") as reader:
+        for name in ("acid-ledger", "acid-wiki", "acid-shop"):
+            reader.turn_to(name, **PLAIN, numberOfInstances=2 if name == "acid-shop" else 1)
+            reader.write(f"clusters/{name}.yaml", reader.manifest())
+        reader.shell("pgherd apply -f clusters/ --wait")
+        reader.sql("CREATE ROLE contractor LOGIN SUPERUSER", "acid-ledger")
+
+        def is_audited() -> bool:
+            audits = json.loads(reader.shell("pgherd get -A --audit -o json"))
+            is_read = all(one["lastBackup"] and one["unknown"] == ["memory"] for one in audits)
+            return is_read and bool(audits[0]["undeclaredSuperusers"])
+
+        eventually(is_audited, "each status has its backup, and one the superuser")
         reader.reach("sh roll.sh")
         reader.run("sh roll.sh", wait=False, status=1)
         for name in ("acid-ledger", "acid-wiki", "acid-shop"):
             assert reader.sql("SHOW work_mem", name) == "16MB"
             assert ("dockerImage" in reader.cluster(name).resource["spec"]) == (name == "acid-wiki")
         reader.run("is rolled out", wait=False)
+        reader.reach("kubectl patch opconfig")
+        before = reader.cluster().uids()
+        reader.run("kubectl patch opconfig", wait=False)
+        reader.run("pgherd wait -A", wait=False)
+        assert set(reader.cluster().uids().values()).isdisjoint(before.values())
+        assert "enable_shm_volume" in reader.shell("pgherd history acid-ledger")
 
 
 def test_history() -> None:
