@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 
 from tests.support.clients import migration_tools
+from tests.support.host.schedules import in_half_a_day
 from tests.support.kube.api_client import eventually
 from tests.system.manual.reader import MARKS, Reader, reading
 from tests.system.manual.shop import (
@@ -39,15 +40,18 @@ def test_fleet() -> None:
         for name in ("acid-ledger", "acid-wiki", "acid-shop"):
             reader.turn_to(name, **PLAIN, numberOfInstances=2 if name == "acid-shop" else 1)
             reader.write(f"clusters/{name}.yaml", reader.manifest())
+        reader.configure(backup_proof_schedule="* * * * *")
         reader.shell("pgherd apply -f clusters/ --wait")
         reader.sql("CREATE ROLE contractor LOGIN SUPERUSER", "acid-ledger")
 
         def is_audited() -> bool:
             audits = json.loads(reader.shell("pgherd get -A --audit -o json"))
-            is_read = all(one["lastBackup"] and one["unknown"] == ["memory"] for one in audits)
+            is_read = all(one["lastProof"] and one["unknown"] == ["memory"] for one in audits)
             return is_read and bool(audits[0]["undeclaredSuperusers"])
 
-        eventually(is_audited, "each status has its backup, and one the superuser")
+        eventually(is_audited, "each status has its proof, and one the superuser")
+        reader.configure(backup_proof_schedule=in_half_a_day())
+        reader.shell("pgherd wait -A")
         reader.reach("sh roll.sh")
         reader.run("sh roll.sh", wait=False, status=1)
         for name in ("acid-ledger", "acid-wiki", "acid-shop"):

@@ -107,6 +107,12 @@ def test_access() -> None:
         reader.run("kind: PostgresTeam")
         reader.wait_for_sql("SELECT count(*) FROM pg_roles WHERE rolname IN ('ann', 'bob')", 2)
         assert "I am login:" in reader.run("pgherd login", typing="SELECT 'I am ' || user;\n")
+        assert (
+            reader.shell(
+                """psql "$(pgherd login acid-shop -d shop)" -Atc 'SELECT count(*) FROM data.orders'"""
+            ).split()[-1]
+            == "3"
+        )
         reader.run("secret_name_template", wait=False)
         eventually(lambda: "app.acid-shop" in shop.children("secrets"), "the Secret has its new name")
 

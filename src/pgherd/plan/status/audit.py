@@ -55,11 +55,12 @@ def audit_status(facts: StatusFacts) -> dict[str, Any]:
     """Return the field. An absent value is None, which makes a merge patch remove the stored one."""
     observed, stored = facts.observed, audit_in(facts.previous)
     archive = _archive(facts)
+    backup = _last_backup(archive, stored.last_backup)
     readings: dict[AuditField, _Reading[Any]] = {
         AuditField.VERSIONS: _versions(observed),
         AuditField.IMAGES: _images(observed),
-        AuditField.LAST_BACKUP: _last_backup(archive, stored.last_backup),
-        AuditField.LAST_PROOF: _last_proof(observed),
+        AuditField.LAST_BACKUP: backup,
+        AuditField.LAST_PROOF: _last_proof(observed, backup.value, stored.last_proof),
         AuditField.NEXT_EXPIRY: _next_expiry(facts, archive),
         AuditField.UNDECLARED_SUPERUSERS: _superusers(facts),
         AuditField.DISK: _use(_volume_uses(observed, DATA), stored.disk),
@@ -97,10 +98,12 @@ def _last_backup(archive: _Reading[Archive], stored: datetime | None) -> _Readin
     return _Reading(time if is_whole else time or stored, is_whole)
 
 
-def _last_proof(observed: Observed) -> _Reading[datetime | None]:
+def _last_proof(observed: Observed, backup: datetime | None, stored: datetime | None) -> _Reading[datetime | None]:
+    """A Job also succeeds if an earlier one has proved the newest backup. That is no new proof."""
     job = observed.child("CronJob", proof_job_name(observed.key.name))
     time = parse_time(job.status.last_successful_time) if isinstance(job, CronJob) else None
-    return _Reading(time, not observed.unread.get("CronJob"))
+    is_new = stored is None or (backup is not None and stored < backup)
+    return _Reading(time if time and is_new else stored, not observed.unread.get("CronJob"))
 
 
 def _catalogs(facts: StatusFacts) -> Catalogs | None:

@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import json
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -150,3 +151,26 @@ async def test_doctor_checks_this_machine_only_on_request_if_another_cluster_ans
     assert yaml.safe_load((await server.pgherd("doctor", "-o", "yaml")).out)["machine"] is None
     asked = await server.pgherd("doctor", "--machine", "-o", "yaml")
     assert [part for part, checks in yaml.safe_load(asked.out).items() if checks] == ["machine", "cluster"]
+
+
+@pytest.mark.system
+async def test_the_audit_shows_the_status_and_keeps_the_unknown(server: Server) -> None:
+    manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
+    for name in ("acid-read", "acid-new"):
+        await server.kube.create(POSTGRESQLS, {**manifest, "metadata": {"namespace": "default", "name": name}})
+    audit = {
+        "versions": ["18.1"],
+        "lastBackup": "2026-03-02T01:00:09Z",
+        "undeclaredSuperusers": ["a\x1b[2Jb"],
+        "disk": {"usedBytes": 2**29, "requestedBytes": 2**30},
+        "unknown": ["memory"],
+    }
+    await server.kube.patch(POSTGRESQLS.at("default", "acid-read"), {"status": {"audit": audit}}, subresource="status")
+    header, new, read = (line.split() for line in (await server.pgherd("get", "--audit")).out.splitlines())
+    assert "WAL-DISK" not in header
+    assert new == ["acid-new", *["unknown"] * (len(header) - 1)]
+    assert [*read[:2], *read[-3:]] == ["acid-read", "18.1", r"a\x1b[2Jb", "512Mi/1Gi", "unknown"]
+    one = json.loads((await server.pgherd("get", "--audit", "acid-read", "-o", "json")).out)
+    assert one == one | audit | {"name": "acid-read", "lastProof": None}
+    assert json.loads((await server.pgherd("get", "--audit", "-A", "-o", "json")).out)[1] == one
+    assert (await server.pgherd("get", "--audit", "-l", "stage=none", "-o", "json")).out == "[]\n"

@@ -93,6 +93,17 @@ def test_what_is_not_read_becomes_unknown_but_the_last_backup_stays() -> None:
     assert row(status(previous=before))["DISK"] == "unknown/5Gi"
 
 
+def test_a_job_that_finds_the_newest_backup_proved_is_no_new_proof() -> None:
+    def after_job(hour: int, previous: Any, **archive: str) -> dict[str, Any]:
+        times = dict.fromkeys(("lastScheduleTime", "lastSuccessfulTime"), f"2026-03-02T{hour:02}:00:00Z")
+        job = {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "acid-demo-backup-proof"}}
+        return status(using(LEADER, 20, **archive), previous=previous, extra=[{**job, "status": times}])
+
+    first = after_job(5, RUNNING)
+    assert first["audit"]["lastProof"] == after_job(6, first)["audit"]["lastProof"] == "2026-03-02T05:00:00Z"
+    assert after_job(8, first, backup="2026-03-02T07:00:00Z")["audit"]["lastProof"] == "2026-03-02T08:00:00Z"
+
+
 def test_no_archive_differs_from_no_report() -> None:
     assert row(status(LEADER, spec={}))["LAST-BACKUP"] == "none"
     assert row(status(LEADER))["LAST-BACKUP"] == "unknown"
