@@ -59,18 +59,23 @@ async def create(server: str, clusters: int) -> None:
             await api.call("PATCH", f"{RESOURCES}/{manifest['metadata']['name']}/status", {"status": status}, MERGE)
 
 
-def seconds(kubeconfig: Path, *arguments: str) -> float:
+def seconds(kubeconfig: Path, clusters: int, *arguments: str) -> float:
     command = [sys.executable, "-m", "pgherd.cli", "--kubeconfig", str(kubeconfig), "get", "--audit", *arguments]
     start = time.perf_counter()
-    subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
-    return time.perf_counter() - start
+    printed = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+    took = time.perf_counter() - start
+    assert printed.count("acid-") == clusters
+    return took
 
 
 def measure(kubeconfig: Path, clusters: int, runs: int) -> None:
     """Alternate between both commands, so that the machine's load affects them alike."""
     for form in ("table", "json"):
         pairs = [
-            (seconds(kubeconfig, "-o", form, "-n", "default", "acid-0000"), seconds(kubeconfig, "-o", form, "-A"))
+            (
+                seconds(kubeconfig, 1, "-o", form, "-n", "default", "acid-0000"),
+                seconds(kubeconfig, clusters, "-o", form, "-A"),
+            )
             for _ in range(runs)
         ]
         one, many = map(statistics.median, zip(*pairs, strict=True))
