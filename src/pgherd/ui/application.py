@@ -81,6 +81,7 @@ PAGES: tuple[tuple[str, Handler, str], ...] = (
     (f"{HERE}/recovery", recovery.restore, "POST"),
     (f"{HERE}/logs", logs.logs, "GET"),
     (f"{HERE}/edit", editor.edit, "GET"),
+    (f"{HERE}/plan", editor.edit, "GET"),
     (f"{HERE}/plan", editor.plan, "POST"),
     (f"{HERE}/access", access.roles, "GET"),
     (f"{HERE}/access", access.password, "POST"),

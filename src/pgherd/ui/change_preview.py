@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import re
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import Any
@@ -13,11 +14,14 @@ from pgherd.client.manifests.line_numbers import documents
 from pgherd.client.manifests.validation import validate_object
 from pgherd.client.manifests.yaml_text import dump
 from pgherd.client.objects import Object
-from pgherd.errors import ManifestError
+from pgherd.errors import Fault, ManifestError
 from pgherd.facts.objects.differences import Difference, compare
-from pgherd.facts.redaction import LAST_APPLIED
+from pgherd.fields.paths import shown
+from pgherd.ui.manifest_text import with_spelling
 
-OWN = ("name", "namespace", "labels", "annotations")
+MAPS = ("labels", "annotations")
+OWN = ("name", "namespace", *MAPS)
+_NAMESPACE = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
 @dataclass(frozen=True)
@@ -28,7 +32,9 @@ class Message:
     text: str
     stops: bool
     instead: str = ""
-    """The correct spelling of the key in that line, if it is misspelt."""
+    """The correct spelling of a misspelt key."""
+    corrected: str = ""
+    """The whole text with that spelling."""
 
 
 @dataclass(frozen=True)
@@ -39,19 +45,32 @@ class Draft:
     manifest: Mapping[str, Any] | None = field(default=None, repr=False)
     messages: tuple[Message, ...] = ()
     begun: str = ""
+    unwritten: Mapping[str, object] | None = field(default=None, repr=False)
+    """The submitted form, if its fields could not be written into the text."""
+    is_yaml: bool = True
+    """False if the text is not one YAML mapping, so that it has no fields."""
 
     @property
     def usable(self) -> bool:
         return self.manifest is not None and not any(message.stops for message in self.messages)
 
+    def with_message(self, path: str, text: str, *, stops: bool = True) -> Draft:
+        """Add a message at the line of a field. The text must be one YAML document."""
+        message = Message(documents(self.text, "the manifest")[0].line(path), text, stops)
+        return replace(self, messages=(message, *self.messages))
+
 
 def editable(resource: Object) -> str:
     """The manifest as a person would write it: without what the server and its clients add."""
-    metadata = {key: value for key, value in resource["metadata"].items() if key in OWN}
-    annotations = {key: value for key, value in (metadata.get("annotations") or {}).items() if key != LAST_APPLIED}
-    metadata = {**metadata, "annotations": annotations} if annotations else _without(metadata, "annotations")
+    metadata = {key: value for key, value in as_written(resource)["metadata"].items() if key in OWN}
     manifest = {"apiVersion": resource["apiVersion"], "kind": resource["kind"], "metadata": metadata}
     return dump({**manifest, "spec": resource["spec"]})
+
+
+def saved_part(manifest: Mapping[str, Any]) -> dict[str, Any]:
+    """Return what an edit can change. Labels and annotations are always present, so that a patch names single keys."""
+    metadata = as_written(manifest).get("metadata") or {}
+    return {"metadata": {key: metadata.get(key) or {} for key in MAPS}, "spec": manifest.get("spec") or {}}
 
 
 def read(text: str, namespace: str, name: str) -> Draft:
@@ -59,35 +78,48 @@ def read(text: str, namespace: str, name: str) -> Draft:
     try:
         manifests = documents(text, "the manifest")
     except ManifestError as error:
-        return Draft(text, None, tuple(Message(_line(fault.path), str(fault), stops=True) for fault in error.faults))
+        messages = [Message(_line(fault.path), str(fault), stops=True) for fault in error.faults]
+        return Draft(text, None, tuple(messages), is_yaml=False)
     if len(manifests) != 1 or not isinstance(manifests[0].content, Mapping):
-        return Draft(text, None, (Message(1, "write one manifest of the kind postgresql", stops=True),))
+        return Draft(text, None, (Message(1, "write one manifest of the kind postgresql", stops=True),), is_yaml=False)
     document = manifests[0]
-    result = validate_object(document)
-    messages = [
-        Message(document.line(fault.path), str(fault), stops=True, instead=fault.intended_key)
-        for fault in result.faults
-    ]
-    messages += [
-        Message(document.line(fault.path), str(fault), stops=False, instead=fault.intended_key)
-        for fault in (*result.skipped, *result.warnings)
-    ]
-    metadata = document.content.get("metadata") or {}
-    if document.content.get("kind") != "postgresql":
-        messages.append(Message(document.line("kind"), "kind: must be postgresql", stops=True))
-    elif name and (metadata.get("name"), metadata.get("namespace", namespace)) != (name, namespace):
-        messages.append(Message(document.line("metadata"), f"this page is about {namespace}/{name}", stops=True))
-    return Draft(
-        text,
-        as_written(document.content),
-        tuple(sorted(messages, key=lambda message: (not message.stops, message.line))),
-    )
+    if faults := tuple(_shape_faults(document.content, namespace, name)):
+        return Draft(text, None, tuple(Message(document.line(fault.path), str(fault), stops=True) for fault in faults))
+    result = validate_object(document, created=bool(name))
+    messages = []
+    for fault in (*result.faults, *result.skipped, *result.warnings):
+        corrected = with_spelling(text, fault.path, fault.intended_key) if fault.intended_key else ""
+        stops = fault in result.faults
+        messages.append(Message(document.line(fault.path), str(fault), stops, fault.intended_key, corrected))
+    messages.sort(key=lambda message: (not message.stops, message.line))
+    return Draft(text, as_written(document.content), tuple(messages))
 
 
-def changes(before: Object | None, manifest: Mapping[str, Any]) -> tuple[Difference, ...]:
-    """Compare the two specs field by field."""
-    previous = {"spec": before["spec"] if before else {}}
-    return compare("postgresql", previous, {"spec": manifest.get("spec") or {}})
+def _shape_faults(manifest: Mapping[str, Any], namespace: str, name: str) -> Iterator[Fault]:
+    """Check the parts that decide which object is written."""
+    metadata = manifest.get("metadata")
+    if manifest.get("kind") != "postgresql":
+        yield Fault("kind", "must be postgresql")
+    if not isinstance(manifest.get("spec"), Mapping):
+        yield Fault("spec", "must be a mapping", "write fields such as teamId below it")
+    if not isinstance(metadata, Mapping):
+        yield Fault("metadata", "must be a mapping", "write name and namespace below it")
+        return
+    for key in (key for key in MAPS if not isinstance(metadata.get(key) or {}, Mapping)):
+        yield Fault(f"metadata.{key}", "must be a mapping", "write each entry as key: value")
+    written = metadata.get("namespace") or namespace
+    if name and (metadata.get("name"), written) != (name, namespace):
+        yield Fault("metadata", f"this page is about {namespace}/{name}")
+    elif written and not (isinstance(written, str) and _NAMESPACE.fullmatch(written)):
+        fix = "use at most 63 lowercase letters, digits and dashes"
+        yield Fault("metadata.namespace", "is not the name of a namespace", fix, shown(written))
+    for key in (key for key in as_written(manifest)["metadata"] if name and key not in OWN):
+        yield Fault(f"metadata.{key}", "cannot be changed here", "remove it")
+
+
+def changes(before: Mapping[str, Any], after: Mapping[str, Any]) -> tuple[Difference, ...]:
+    """Compare the labels, annotations and specs field by field."""
+    return compare("postgresql", saved_part(before), saved_part(after))
 
 
 def compared(draft: Draft, present: Object) -> Draft:
@@ -98,8 +130,7 @@ def compared(draft: Draft, present: Object) -> Draft:
     path = "spec.volume.size"
     text = f"{path}: Kubernetes cannot shrink a volume that has grown to {present['spec']['volume']['size']}; "
     text += "pgherd move copies the data to a smaller one"
-    message = Message(documents(draft.text, "the manifest")[0].line(path), text, stops=False)
-    return replace(draft, messages=(message, *draft.messages))
+    return draft.with_message(path, text, stops=False)
 
 
 def _volume_size(manifest: Mapping[str, Any]) -> Fraction | None:
@@ -112,7 +143,3 @@ def _volume_size(manifest: Mapping[str, Any]) -> Fraction | None:
 def _line(path: str) -> int:
     number = path.partition(",")[0].removeprefix("line ")
     return int(number) if number.isdigit() else 1
-
-
-def _without(mapping: Mapping[str, Any], key: str) -> dict[str, Any]:
-    return {name: value for name, value in mapping.items() if name != key}

@@ -55,7 +55,10 @@ _DATABASES = DATABASE.split(".")
 
 @dataclass(frozen=True)
 class FormField:
-    """One input. ``kind`` is integer, boolean or string. ``default`` comes from the operator's configuration."""
+    """One input. ``kind`` is integer, boolean or string. ``default`` comes from the operator's configuration.
+
+    ``before`` is the value that the text has. If ``value`` differs, the next submission writes it into the text.
+    """
 
     path: str
     label: str
@@ -65,16 +68,33 @@ class FormField:
     cost: str
     about: str
     default: str
+    before: str = ""
 
 
 def groups_of(
-    text: str, defaults: Mapping[str, tuple[str, str]] | None = None, *, new: bool = False
+    text: str,
+    defaults: Mapping[str, tuple[str, str]] | None = None,
+    *,
+    new: bool = False,
+    unwritten: Mapping[str, object] | None = None,
 ) -> Mapping[str, list[FormField]]:
     """Return the fields by group, with their values from ``text``.
 
     ``defaults`` maps operator options to their value and origin. A ``new`` cluster also gets name fields, and shows no
-    impact because it has no clients yet.
+    impact because it has no clients yet. ``unwritten`` is a submitted form whose fields could not be written into the
+    text. They keep their values.
     """
+
+    def shown(field: FormField) -> FormField:
+        value, before = (str((unwritten or {}).get(f"{kind}{field.path}", field.value)) for kind in (FIELD, BEFORE))
+        # A select must be able to show a value that the text has, also an invalid one.
+        choices = tuple(dict.fromkeys(filter(None, (*field.choices, value)))) if field.choices else ()
+        return replace(field, value=value, before=before, choices=choices)
+
+    return {group: [shown(field) for field in fields] for group, fields in _groups(text, defaults, new=new).items()}
+
+
+def _groups(text: str, defaults: Mapping[str, tuple[str, str]] | None, *, new: bool) -> dict[str, list[FormField]]:
     naming = [
         FormField(path, label, value_at(text, path.split(".")), "string", (), "cannot be changed later", "", "")
         for path, label in NAMING.items()
@@ -100,7 +120,7 @@ def _fields(
             label=label,
             value="" if (explanation.type, value) == ("boolean", "false") else value,
             kind=explanation.type,
-            choices=tuple(choices),
+            choices=("true",) if explanation.type == "boolean" else tuple(choices),
             cost=parameter_cost(path.removeprefix(PARAMETERS)) if path.startswith(PARAMETERS) else short(cost_of(path)),
             about=explanation.description,
             default=explanation.default if defaults and explanation.origin.startswith("option ") else "",
@@ -132,7 +152,7 @@ def _typed(path: str, value: str) -> object:
     if not value:
         # An unset enableConnectionPooler means yes if there is a section connectionPooler.
         return False if kind == "boolean" else None
-    if kind == "integer" and value.isdecimal():
+    if kind == "integer" and value.isdecimal() and len(value) < 20:
         return int(value)
     return value == "true" if kind == "boolean" and value in ("true", "false") else value
 
@@ -140,12 +160,11 @@ def _typed(path: str, value: str) -> object:
 def database_values(text: str) -> dict[str, str]:
     """Return the value of each field."""
     database = first_key(text, _DATABASES)
-    locale = value_at(text, _keys(LOCALE, database))
     source = (value_at(text, [*_keys(PASSWORD, database), part]) for part in ("name", "key"))
     return {
         DATABASE: database,
         EXTENSIONS: ", ".join(items_at(text, _keys(EXTENSIONS, database))),
-        LOCALE: "" if locale == "null" else locale,
+        LOCALE: value_at(text, _keys(LOCALE, database)),
         PASSWORD: "/".join(filter(None, source)).removesuffix("/password"),
     }
 

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 import yaml
 
 from pgherd.client.manifests.yaml_text import compose, dump
 from pgherd.errors import Fault, ManifestError
+from pgherd.fields.paths import path_of
+
+NULL = "tag:yaml.org,2002:null"
 
 
 def value_at(text: str, path: Sequence[str]) -> str:
     """Return the scalar at ``path``, or an empty string if there is none or the YAML is invalid."""
     node = _found(text, path)
-    return str(node.value) if isinstance(node, yaml.ScalarNode) else ""
+    return str(node.value) if isinstance(node, yaml.ScalarNode) and node.tag != NULL else ""
 
 
 def items_at(text: str, path: Sequence[str]) -> list[str]:
@@ -25,7 +28,7 @@ def items_at(text: str, path: Sequence[str]) -> list[str]:
 
 
 def with_value(text: str, path: Sequence[str], value: Any) -> str:
-    """Set the value at ``path`` in flow style, creating missing parents. ``None`` clears it and keeps the key.
+    """Set the value at ``path`` in flow style, creating missing parents. ``None`` removes the field.
 
     Raises ManifestError if the YAML is invalid or a parent is not a mapping.
     """
@@ -33,14 +36,18 @@ def with_value(text: str, path: Sequence[str], value: Any) -> str:
         root = _root(text)
     except yaml.YAMLError as error:
         raise ManifestError("the manifest", [Fault("manifest", f"is not valid YAML: {error}")]) from None
+    if value is None:
+        return _removed(text, root, path)
     if node := _node(root, path):
         if isinstance(node, yaml.CollectionNode) and not node.flow_style:
             raise ManifestError("the manifest", [Fault(".".join(path), "is not a scalar", "edit the text")])
-        return text[: node.start_mark.index] + _scalar(value) + text[node.end_mark.index :]
+        return _replaced(text, node, value)
     depth = len(path) - 1
     while depth and _node(root, path[:depth]) is None:
         depth -= 1
     parent = _node(root, path[:depth])
+    if parent is not None and parent.tag == NULL:
+        return with_value(_replaced(text, parent, {}), path, value)
     if not isinstance(parent, yaml.MappingNode):
         raise ManifestError("the manifest", [Fault(".".join(path[:depth]), "is not a mapping", "edit the text")])
     return _added(text, parent, path[depth:], value)
@@ -54,7 +61,44 @@ def first_key(text: str, path: Sequence[str]) -> str:
 def with_key(text: str, path: Sequence[str], name: str) -> str:
     """Rename the last key of ``path``, if it exists."""
     key = next((key for key in _keys(text, path[:-1]) if key.value == path[-1]), None)
-    return text[: key.start_mark.index] + _scalar(name) + text[key.end_mark.index :] if key else text
+    return _replaced(text, key, name) if key else text
+
+
+def with_spelling(text: str, field: str, name: str) -> str:
+    """Rename the key of a ``field`` that is written as in a fault, such as ``spec.sidecars[0].imag``."""
+    key = next((key for parts, key in _all_keys(_found(text, ())) if path_of(parts) == field), None)
+    return _replaced(text, key, name) if key else text
+
+
+def _all_keys(node: yaml.Node | None, *above: str | int) -> Iterator[tuple[tuple[str | int, ...], yaml.Node]]:
+    if isinstance(node, yaml.MappingNode):
+        for key, child in node.value:
+            yield (*above, str(key.value)), key
+            yield from _all_keys(child, *above, str(key.value))
+    elif isinstance(node, yaml.SequenceNode):
+        for index, child in enumerate(node.value):
+            yield from _all_keys(child, *above, index)
+
+
+def _replaced(text: str, node: yaml.Node, value: Any) -> str:
+    before = text[: node.start_mark.index]
+    return before + (" " if before.endswith(":") else "") + _scalar(value) + text[node.end_mark.index :]
+
+
+def _removed(text: str, root: yaml.Node | None, path: Sequence[str]) -> str:
+    """Remove a field, and each parent below the top that has no other field."""
+    parent = _node(root, path[:-1])
+    if not isinstance(parent, yaml.MappingNode) or _node(root, path) is None:
+        return text
+    if len(parent.value) == 1 and len(path) > 2:
+        return _removed(text, root, path[:-1])
+    index = next(index for index, (key, _) in enumerate(parent.value) if key.value == path[-1])
+    start, end = parent.value[index][0].start_mark.index, _end(parent.value[index][1])
+    if not parent.flow_style:
+        return text[: text.rfind("\n", 0, start) + 1] + text[end - 1 :].partition("\n")[2]
+    if index + 1 < len(parent.value):
+        return text[:start] + text[parent.value[index + 1][0].start_mark.index :]
+    return text[: _end(parent.value[index - 1][1]) if index else start] + text[end:]
 
 
 def _keys(text: str, path: Sequence[str]) -> list[yaml.ScalarNode]:
@@ -66,7 +110,7 @@ def _keys(text: str, path: Sequence[str]) -> list[yaml.ScalarNode]:
 def _found(text: str, path: Sequence[str]) -> yaml.Node | None:
     try:
         return _node(_root(text), path)
-    except yaml.YAMLError:
+    except (yaml.YAMLError, RecursionError):
         return None
 
 

@@ -17,9 +17,9 @@ Spec = Mapping[str, Any]
 
 @dataclass(frozen=True)
 class Rebased:
-    """The merged ``spec``, the ``patch`` that produces it, and the fields that both sides changed differently."""
+    """The merged ``result``, the ``patch`` that produces it, and the fields that both sides changed differently."""
 
-    spec: Spec
+    result: Spec
     patch: dict[str, Any]
     collisions: tuple[str, ...] = ()
 
@@ -27,13 +27,13 @@ class Rebased:
 def rebase(begun: Spec, edited: Spec, present: Spec) -> Rebased:
     """Apply the difference between ``begun`` and ``edited`` to ``present``."""
     changes = merge_patch(begun, edited)
-    spec = merged(dict(present), changes)
+    result = merged(dict(present), changes)
     collisions = tuple(
         path
         for path, keys in _leaves(changes)
         if _at(present, keys) != _at(begun, keys) and _at(present, keys) != _at(edited, keys)
     )
-    return Rebased(spec, merge_patch(present, spec), collisions)
+    return Rebased(result, merge_patch(present, result), collisions)
 
 
 def _leaves(patch: Spec, above: tuple[str, ...] = ()) -> Iterator[tuple[str, tuple[str, ...]]]:

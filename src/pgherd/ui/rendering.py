@@ -14,8 +14,10 @@ from pgherd import __version__
 from pgherd.client.recovery.sizes import shown_data_size
 from pgherd.client.views.members import readable
 from pgherd.forecast.durations import in_words, roughly
+from pgherd.forecast.headline import headline
 from pgherd.forecast.similar_steps import similar_steps
 from pgherd.history import sentences
+from pgherd.plan.apply import CHANGED
 from pgherd.plan.steps import describe_impact
 from pgherd.ui.assets import ADDRESS
 from pgherd.ui.clock import span
@@ -39,6 +41,8 @@ TEMPLATES.globals.update(
     shown_data_size=shown_data_size,
     in_words=in_words,
     roughly=roughly,
+    headline=headline,
+    plain_change=CHANGED,
     describe_impact=describe_impact,
     span=span,
     units=units,

@@ -15,6 +15,8 @@ TEMPLATES = STATIC.parent / "templates"
 REFUSED = re.compile(r"<style|\sstyle=|<script>|\son[a-z]+=|hx-on|js:|javascript:|https?://")
 BUDGET = 60_000
 """Compressed bytes of a first visit without fonts and without the page itself."""
+EDITOR_BUDGET = 130_000
+"""Compressed bytes that only the manifest editor loads."""
 
 
 def test_third_party_files_are_unchanged() -> None:
@@ -29,7 +31,9 @@ def test_third_party_files_are_unchanged() -> None:
 
 def test_a_first_visit_stays_small() -> None:
     loaded = [path for path in STATIC.rglob("*") if path.suffix in (".js", ".css", ".svg")]
-    assert sum(len(gzip.compress(path.read_bytes())) for path in loaded) < BUDGET
+    sizes = {path.name: len(gzip.compress(path.read_bytes())) for path in loaded}
+    assert sizes.pop("codemirror.min.js") + sizes.pop("editor.js") < EDITOR_BUDGET
+    assert sum(sizes.values()) < BUDGET
 
 
 def test_templates_hold_nothing_that_the_policy_refuses() -> None:

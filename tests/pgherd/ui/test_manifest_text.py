@@ -66,3 +66,25 @@ def test_unchangeable_fields_are_reported() -> None:
         with_value(TEXT, ["spec", "volume"], 1)
     with pytest.raises(ManifestError, match="is not a mapping"):
         with_value(TEXT, ["spec", "numberOfInstances", "size"], 1)
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ("s:\n  p:\n    a: 1\n    x: 2  # two\n    b: 3\n", "s:\n  p:\n    a: 1\n    b: 3\n"),
+        ("s:\n  p:\n    x: 2\n  # stays\n  q: 1\n", "s:\n  # stays\n  q: 1\n"),
+        ("s:\n  p:\n    x: |\n      long\n    b: 3", "s:\n  p:\n    b: 3"),
+        ("s: {p: {x: 2, b: 3}}", "s: {p: {b: 3}}"),
+        ("s: {p: {a: 1, x: 2}}", "s: {p: {a: 1}}"),
+        ("s: {p: {x: 2}}", "s: {}"),
+        ("s: {q: 1}", "s: {q: 1}"),
+    ],
+)
+def test_a_cleared_field_is_removed_with_its_empty_parents(before: str, after: str) -> None:
+    assert with_value(before, ["s", "p", "x"], None) == after
+
+
+@pytest.mark.parametrize("text", ["s:\n  p:\n", "s:\n  p: null\n", "s:\n  p:\n    x:\n"])
+def test_a_value_replaces_a_null(text: str) -> None:
+    assert value_at(text, ["s", "p", "x"]) == ""
+    assert yaml.safe_load(with_value(text, ["s", "p", "x"], 1)) == {"s": {"p": {"x": 1}}}

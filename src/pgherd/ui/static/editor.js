@@ -1,138 +1,137 @@
-"use strict";
-// The manifest editor. Highlighting, line numbers and errors are painted behind an ordinary textarea.
-// While the user types, the server validates the text with the operator's rules.
+// The manifest editor. CodeMirror edits the hidden text area that the form sends, so the page also works without it.
+// While the user types, the server writes the changed fields into the text, and validates it with the operator's rules.
+
+import * as cm from "./vendor/codemirror.min.js";
 
 const form = document.getElementById("editing");
-const text = document.getElementById("manifest");
 const consequence = document.getElementById("consequence");
 const list = document.getElementById("remarks");
-const original = text.value;
-const before = original.split("\n");
+const restored = document.getElementById("restored");
+const { manifest, begun } = form.elements;
+const entries = () => new URLSearchParams(new FormData(form));
+const fields = [...form.elements].filter((field) => field.name.startsWith("field:"));
+const beforeOf = (field) => form.elements[field.name.replace("field:", "before:")];
+const isEdited = () => manifest.value !== begun.value || fields.some((field) => field.value !== beforeOf(field).value);
 
-const paint = document.createElement("pre");
-paint.className = "paint";
-paint.setAttribute("aria-hidden", "true");
-text.before(paint);
-text.parentElement.classList.add("painted");
+// The browser would restore only the visible fields. So the whole form is kept with the entry of its history.
+for (const [name, value] of new URLSearchParams(history.state?.draft)) {
+  if (form.elements[name]) form.elements[name].value = value;
+}
+restored.hidden = !history.state?.draft;
+const remember = () => history.replaceState(isEdited() ? { draft: String(entries()) } : null, "", form.dataset.address);
 
-let remarks = [...list.children].map((item) => ({
-  line: Number(item.dataset.line), text: item.textContent.trim().replace(/^line \d+\s*/, ""),
-  stops: item.classList.contains("stops"), instead: item.dataset.instead,
-}));
+// The page's policy forbids the style element that CodeMirror adds to a document. In a shadow root, it needs none.
+const host = document.querySelector(".editor");
+const view = new cm.EditorView({
+  doc: manifest.value,
+  parent: host.attachShadow({ mode: "open" }),
+  extensions: [
+    cm.lineNumbers(), cm.lintGutter(), cm.history(), cm.yaml(), cm.syntaxHighlighting(cm.classHighlighter),
+    cm.keymap.of([...cm.defaultKeymap, ...cm.historyKeymap]),
+    cm.EditorView.contentAttributes.of({ "aria-label": "Manifest", tabindex: "0" }),
+    cm.EditorView.theme({
+      ".cm-scroller": { font: "12px/20px var(--mono)" },
+      ".cm-content": { caretColor: "var(--text)" },
+      "&.cm-focused": { outline: "2px solid var(--accent)" },
+      ".cm-gutters, .cm-tooltip": { background: "var(--panel)", color: "var(--quiet)", borderColor: "var(--line)" },
+      ".tok-propertyName": { color: "var(--accent)" },
+      ".tok-string": { color: "var(--healthy)" },
+      ".tok-comment": { color: "var(--quiet)", fontStyle: "italic" },
+    }),
+    cm.EditorView.updateListener.of((update) => {
+      // The server's own text needs no second check.
+      if (!update.docChanged || manifest.value === update.state.doc.toString()) return;
+      manifest.value = update.state.doc.toString();
+      changed();
+    }),
+  ],
+});
+// The page sees these keys on the host, and would take them for its shortcuts.
+host.addEventListener("keydown", (event) => event.stopPropagation());
 
-function span(kind, content) {
-  const element = document.createElement("span");
-  element.className = kind;
-  element.textContent = content;
-  return element;
+// Replace only the part that differs, as one step of the undo history, so that the cursor stays.
+function write(text) {
+  const old = view.state.doc.toString();
+  let from = 0, rest = 0;
+  while (from < old.length && old[from] === text[from]) from += 1;
+  while (from + rest < Math.min(old.length, text.length) && old.at(-1 - rest) === text.at(-1 - rest)) rest += 1;
+  const changes = { from, to: old.length - rest, insert: text.slice(from, text.length - rest) };
+  if (text !== old) view.dispatch({ changes, annotations: cm.isolateHistory.of("full") });
 }
 
-function coloured(line) {
-  const parts = line.match(/^(\s*(?:- )?)([^\s#:'"][^:#]*:)?(.*)$/);
-  const row = document.createElement("div");
-  if (!parts) { row.textContent = line; return row; }
-  const comment = parts[3].match(/(^|\s)#.*$/);
-  const value = comment ? parts[3].slice(0, comment.index) : parts[3];
-  row.append(parts[1], span("key", parts[2] || ""), span(/^\s*['"]/.test(value) ? "string" : "value", value));
-  if (comment) row.append(span("comment", parts[3].slice(comment.index)));
-  return row;
+const lineOf = (remark) => view.state.doc.line(Math.min(remark.line, view.state.doc.lines));
+
+function element(tag, properties, act) {
+  const made = Object.assign(document.createElement(tag), properties);
+  made.addEventListener("click", (event) => { event.preventDefault(); act(); view.focus(); });
+  return made;
 }
 
-function repaint() {
-  const lines = text.value.split("\n");
-  text.rows = lines.length + 1;
-  const old = new Set(before);
-  paint.replaceChildren(...lines.map((line, index) => {
-    const row = coloured(line);
-    const remark = remarks.find((entry) => entry.line === index + 1);
-    if (remark) {
-      row.classList.add(remark.stops ? "stops" : "remark");
-      row.append(span("said", remark.text.split(": ").slice(1).join(": ") || remark.text));
-    } else if (line.trim() && !old.has(line)) row.classList.add("changed");
-    return row;
-  }));
-}
-
-function show(line) {
-  const lines = text.value.split("\n");
-  const start = lines.slice(0, line - 1).reduce((sum, entry) => sum + entry.length + 1, 0);
-  text.focus({ preventScroll: true });
-  text.setSelectionRange(start, start + (lines[line - 1] || "").length);
-  paint.children[line - 1]?.scrollIntoView({ block: "center" });
-}
-
-function tell() {
-  list.replaceChildren(...remarks.slice(0, 6).map((remark) => {
+function tell(remarks) {
+  view.dispatch(cm.setDiagnostics(view.state, remarks.map((remark) => {
+    const { from, to, text } = lineOf(remark);
+    return { from: from + text.search(/\S|$/), to, severity: remark.stops ? "error" : "warning", message: remark.text };
+  })));
+  list.replaceChildren(...remarks.map((remark) => {
     const item = document.createElement("li");
     item.classList.toggle("stops", remark.stops);
-    const link = document.createElement("a");
-    link.href = "#manifest";
-    link.textContent = `line ${remark.line}`;
-    link.addEventListener("click", (event) => { event.preventDefault(); show(remark.line); });
-    item.append(link, ` ${remark.text} `);
-    if (remark.instead) {
-      const fix = document.createElement("button");
-      fix.type = "button";
-      fix.className = "small";
-      fix.textContent = `Write ${remark.instead}`;
-      fix.addEventListener("click", () => write(remark));
-      item.append(fix);
+    const show = () => view.dispatch({ selection: { anchor: lineOf(remark).to }, scrollIntoView: true });
+    item.append(element("a", { href: "#manifest", textContent: `line ${remark.line}` }, show), ` ${remark.text} `);
+    if (remark.corrected) {
+      const button = { type: "button", className: "small", textContent: `Write ${remark.instead}` };
+      item.append(element("button", button, () => write(remark.corrected)));
     }
     return item;
   }));
 }
 
-function write(remark) {
-  const lines = text.value.split("\n");
-  lines[remark.line - 1] = lines[remark.line - 1].replace(/[^\s:-][^:]*(?=:)/, remark.instead);
-  text.value = lines.join("\n");
-  changed();
-}
-
-let waiting, asked = 0;
+let waiting;
 function changed() {
-  repaint();
+  // These belong to the previous text.
+  list.querySelectorAll("button").forEach((button) => { button.disabled = true; });
+  form.setAttribute("aria-busy", "true");
   clearTimeout(waiting);
   waiting = setTimeout(check, 350);
 }
 
-const entries = () => new URLSearchParams(new FormData(form));
-
 async function check() {
-  const number = ++asked;
+  remember();
   const sent = entries();
   const answer = await fetch(form.dataset.check, { method: "POST", body: sent })
-    .then((response) => response.json()).catch(() => null);
-  if (number !== asked || !answer) return;
-  // The answer would undo what the user has entered since.
-  if (String(entries()) !== String(sent)) { changed(); return; }
-  if (answer.error) { consequence.textContent = answer.error; return; }
-  if (answer.text !== text.value) text.value = answer.text;
-  for (const [path, value] of Object.entries(answer.fields)) {
-    const field = form.elements[`field:${path}`];
-    form.elements[`before:${path}`].value = value;
-    if (document.activeElement !== field) field.value = value;
+    .then((response) => response.json()).catch(() => ({ error: "The console did not answer. Your text was not checked." }));
+  // The answer would undo what the user has entered since. That input has its own check.
+  if (String(entries()) !== String(sent)) return;
+  form.removeAttribute("aria-busy");
+  consequence.textContent = answer.error ?? answer.sentence;
+  if (answer.error) return;
+  write(manifest.value = answer.text);
+  for (const field of fields) {
+    const [value, before] = answer.fields[field.name.replace("field:", "")];
+    // Leave the spelling of a value that the user is typing.
+    const isTyped = document.activeElement === field && field.value !== beforeOf(field).value;
+    if (!isTyped && field.value !== value) field.value = value;
+    beforeOf(field).value = value === before ? field.value : before;
   }
-  remarks = answer.remarks;
-  consequence.textContent = answer.sentence;
-  form.querySelector(".verdict").classList.toggle("stops", !answer.usable);
-  tell();
-  repaint();
+  tell(answer.remarks);
+  remember();
 }
 
-text.addEventListener("input", changed);
-text.addEventListener("scroll", () => { paint.scrollLeft = text.scrollLeft; });
-text.addEventListener("keydown", (event) => {
-  if (event.key !== "Enter" || event.isComposing) return;
-  // Keep the indentation on a new line, and increase it after a key without a value.
-  const line = text.value.slice(0, text.selectionStart).split("\n").pop();
-  const indent = line.match(/^ */)[0] + (/:\s*$/.test(line) ? "  " : "");
-  event.preventDefault();
-  text.setRangeText(`\n${indent}`, text.selectionStart, text.selectionEnd, "end");
-  changed();
+let leaving = false;
+// An empty field removes its line, so that waits until the user has left the field.
+form.addEventListener("input", (event) => { if (event.target.value) changed(); });
+form.addEventListener("change", changed);
+form.addEventListener("submit", () => { remember(); leaving = true; });
+window.addEventListener("pageshow", () => { leaving = false; });
+window.addEventListener("beforeunload", (event) => {
+  if (leaving) return;
+  remember();
+  if (isEdited()) event.preventDefault();
 });
-form.addEventListener("change", (event) => { if (event.target.name?.startsWith("field:")) changed(); });
-window.addEventListener("beforeunload", (event) => { if (text.value !== original && !form.sent) event.preventDefault(); });
-form.addEventListener("submit", () => { form.sent = true; });
-tell();
-repaint();
+restored.querySelector("button").addEventListener("click", () => {
+  leaving = true;
+  clearTimeout(waiting);
+  history.replaceState(null, "");
+  location.reload();
+});
+remember();
+if (isEdited()) changed();

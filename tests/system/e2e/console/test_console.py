@@ -11,6 +11,7 @@ from playwright.sync_api import Browser, FloatRect, Page, expect
 
 from pgherd.history.sentences import deviations
 from tests.support.clients.browser import LARGEST, MILLISECONDS, SMALLEST, Visitor, complaints, visiting
+from tests.support.clients.manifest_editor import manifest_in, paste_manifest
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import Platform, eventually
 from tests.system.e2e.migrations.shop import SHOP, SPEC, await_session, ended, migrating
@@ -69,9 +70,7 @@ def test_the_preview_matches_what_happens(visitor: Visitor, two: Cluster) -> Non
     picture(page, "cluster")
 
     page.get_by_role("link", name="Edit").last.click()
-    manifest = page.locator("#manifest")
-    text = manifest.input_value()
-    manifest.fill(f"{text}  env: [{{name: TZ, value: UTC}}]\n")
+    paste_manifest(page, f"{manifest_in(page)}  env: [{{name: TZ, value: UTC}}]\n")
     page.get_by_role("button", name="Review the plan").click()
     expect(page.get_by_role("heading", level=1)).to_contain_text("Writes pause once, for ")
     picture(page, "plan")

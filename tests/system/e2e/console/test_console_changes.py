@@ -23,6 +23,7 @@ from pgherd.history.pages import history_of, load
 from pgherd.history.sentences import deviations, reason
 from tests.support.clients.attached import WRITE, Attached
 from tests.support.clients.browser import LARGEST, MILLISECONDS, SMALLEST, Visitor, complaints, shuts_out, visiting
+from tests.support.clients.manifest_editor import paste_manifest
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster
 from tests.support.platform.platforms import Platform, eventually, platform
 
@@ -46,6 +47,7 @@ PAGES = (
 )
 MEMBERS = "Members"
 SECOND = timedelta(seconds=1)
+OUTLINED = 'document.activeElement.shadowRoot?.querySelector(".cm-editor") ?? document.activeElement'
 STREAMED = """(paths) => Promise.all(paths.map(async (path) => {
     const answer = await fetch(path, {headers: {accept: "text/event-stream"}});
     const reader = answer.body.getReader(), first = await reader.read();
@@ -150,7 +152,7 @@ def test_a_comment_stays_and_one_line_changes(visitor: Visitor, shop: Cluster) -
     page = visitor.open(path(shop, "/edit"))
     text = page.locator("#manifest")
     before = text.input_value().replace("  numberOfInstances:", f"  # three zones {MARKUP}\n  numberOfInstances:")
-    text.fill(before)
+    paste_manifest(page, before)
     page.get_by_label(MEMBERS, exact=True).fill("3")
     page.get_by_label(MEMBERS, exact=True).press("Tab")
     expect(text).to_have_value(re.compile("numberOfInstances: 3"), timeout=MILLISECONDS)
@@ -170,7 +172,7 @@ def test_a_late_check_undoes_no_change_of_a_field(visitor: Visitor, shop: Cluste
     page.clock.install(time=0)
     page.clock.pause_at(3600)
     page.route("**/check", lambda route: held.append(route), times=1)
-    text.fill(f"# checked\n{text.input_value()}")
+    paste_manifest(page, f"# checked\n{text.input_value()}")
     eventually(lambda: page.clock.run_for(1000) or held, "the text is being checked")
     members.fill("3")
     members.press("Tab")
@@ -185,9 +187,8 @@ def test_a_mistyped_field_is_marked_and_fixed(visitor: Visitor, shop: Cluster) -
     page = visitor.open(path(shop, "/edit"))
     text = page.locator("#manifest")
     mistyped = text.input_value().replace("numberOfInstances:", "numberOfInstance:")
-    line = next(number for number, one in enumerate(mistyped.splitlines()) if "numberOfInstance:" in one)
-    text.fill(mistyped)
-    expect(page.locator(".paint div").nth(line)).to_have_class("remark", timeout=MILLISECONDS)
+    paste_manifest(page, mistyped)
+    expect(page.locator(".cm-lintRange-warning")).to_contain_text(["numberOfInstance"], timeout=MILLISECONDS)
     page.get_by_role("button", name="Write numberOfInstances").click()
     expect(text).to_have_value(re.compile("numberOfInstances: 2"))
     expect(page.locator("#consequence")).to_contain_text("Nothing differs", timeout=MILLISECONDS)
@@ -198,8 +199,8 @@ def test_a_smaller_volume_is_refused_at_its_line_and_the_rest_is_planned(visitor
     page.get_by_label("Volume", exact=True).fill("512Mi")
     page.get_by_label("Memory", exact=True).fill("222Mi")
     page.get_by_label("Memory", exact=True).press("Tab")
-    line = page.locator(".paint div", has_text="size: 512Mi")
-    expect(line).to_contain_text("cannot shrink", timeout=MILLISECONDS)
+    expect(page.locator(".cm-lintRange-warning")).to_contain_text(["512Mi"], timeout=MILLISECONDS)
+    expect(page.locator("#remarks")).to_contain_text("cannot shrink")
     page.get_by_role("button", name="Review the plan").click()
     assert len(promised(page)) == 3
     expect(page.get_by_text("cannot shrink").first).to_be_visible()
@@ -209,7 +210,7 @@ def test_a_concurrent_change_is_merged(visitor: Visitor, shop: Cluster) -> None:
     """Another user changes the cluster before "apply". The plan is made again, and neither change is lost."""
     page = visitor.open(path(shop, "/edit"))
     text = page.locator("#manifest")
-    text.fill(text.input_value().replace("spec:\n", "spec:\n  podAnnotations: {mine: 'yes'}\n"))
+    paste_manifest(page, text.input_value().replace("spec:\n", "spec:\n  podAnnotations: {mine: 'yes'}\n"))
     page.get_by_role("button", name="Review the plan").click()
     promised(page)
     shop.change(users={"theirs": []})
@@ -226,7 +227,7 @@ def tab_to(page: Page, name: str) -> None:
     for _ in range(120):
         page.keyboard.press("Tab")
         here = page.evaluate("document.activeElement.labels?.[0]?.innerText ?? document.activeElement.innerText")
-        assert page.evaluate("getComputedStyle(document.activeElement).outlineStyle") != "none"
+        assert page.evaluate(f"getComputedStyle({OUTLINED}).outlineStyle") != "none"
         if str(here).strip().startswith(name):
             return
     raise AssertionError(f"{name} cannot be reached")

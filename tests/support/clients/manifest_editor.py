@@ -1,0 +1,30 @@
+"""Reads and writes the console's manifest editor, as a user does."""
+
+from __future__ import annotations
+
+from playwright.sync_api import Locator, Page, expect
+
+from tests.support.clients.browser import MILLISECONDS
+
+
+def editor_of(page: Page) -> Locator:
+    return page.locator(".cm-content")
+
+
+def manifest_in(page: Page) -> str:
+    """Return the text that the form would send."""
+    return page.locator("#manifest").input_value()
+
+
+def paste_manifest(page: Page, text: str) -> None:
+    """Replace the whole text."""
+    editor_of(page).press("Control+A")
+    page.keyboard.insert_text(text)
+    expect(page.locator("#manifest")).to_have_value(text, timeout=MILLISECONDS)
+
+
+def checked(page: Page) -> str:
+    """Wait until the server has checked the form, and return its errors, warnings and headline."""
+    editor_of(page).wait_for()
+    expect(page.locator("#editing")).not_to_have_attribute("aria-busy", "true", timeout=MILLISECONDS)
+    return page.locator("#verdict").inner_text()
