@@ -77,6 +77,7 @@ class Members(Enum):
     RUN = auto()
     START = auto()
     STAY_STOPPED = auto()
+    DELETED = auto()
     UNKNOWN = auto()
     """The forecast may lack steps that disturb clients."""
 

@@ -25,6 +25,7 @@ from pgherd.plan.steps import Impact, Step
 from pgjobs.cutover import UpgradeArguments
 
 NO_PAUSE = "Writes will not pause."
+NO_STEPS = "No steps are needed."
 
 
 class _Topic(Enum):
@@ -71,6 +72,8 @@ def headline(forecast: Forecast) -> str:
     """Summarize a forecast in a few short sentences, the most disruptive effect first."""
     if forecast.refusal:
         return f"This cannot be done: {forecast.refusal.removesuffix('.')}."
+    if forecast.members is Members.DELETED:
+        return "The cluster is being deleted."
     steps = [item.step.step if isinstance(item.step, ForOperation) else item.step for item in forecast.changes]
     impacts = {step.impact for step in steps} | ({Impact.DESTROY} if forecast.dropped_tenants else set())
     said: dict[_Topic, list[str]] = {topic: [] for topic in _Topic}
@@ -79,7 +82,7 @@ def headline(forecast: Forecast) -> str:
     if any(isinstance(step, RevokePrivileges) for step in steps):
         said[_Topic.CLIENTS].append("Privileges are revoked.")
     if not impacts:
-        sentences = [*_held_back(forecast)] or [_unknown(forecast) or "No steps are needed."]
+        sentences = [*_held_back(forecast)] or [_unknown(forecast) or NO_STEPS]
     else:
         data = [*said[_Topic.DATA], *filter(None, map(_effect_on_data, steps))] or ["Nothing is deleted."]
         sentences = [*_for_clients(forecast, said), *data, *_held_back(forecast)]

@@ -45,7 +45,7 @@ def test_faults_are_shown_at_their_lines() -> None:
     }
     assert read(text, "default", "acid-demo").usable
     assert [it.text for it in read(text, "default", "other").messages if it.stops] == [
-        "this page is about default/other"
+        "metadata: this page is about default/other"
     ]
     assert not read("a: [", "default", "acid-demo").usable
     assert not read("- a list", "default", "acid-demo").usable

@@ -6,6 +6,12 @@ from playwright.sync_api import Locator, Page, expect
 
 from tests.support.clients.browser import MILLISECONDS
 
+PASTE = """(editor, text) => {
+    const clipboardData = new DataTransfer();
+    clipboardData.setData("text/plain", text);
+    editor.dispatchEvent(new ClipboardEvent("paste", {clipboardData, bubbles: true, cancelable: true}));
+}"""
+
 
 def editor_of(page: Page) -> Locator:
     return page.locator(".cm-content")
@@ -19,7 +25,7 @@ def manifest_in(page: Page) -> str:
 def paste_manifest(page: Page, text: str) -> None:
     """Replace the whole text."""
     editor_of(page).press("Control+A")
-    page.keyboard.insert_text(text)
+    editor_of(page).evaluate(PASTE, text)
     expect(page.locator("#manifest")).to_have_value(text, timeout=MILLISECONDS)
 
 

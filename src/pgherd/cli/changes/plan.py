@@ -15,6 +15,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.plans import plan_of
 from pgherd.client.views.preview import Scenario, preview_cluster
 from pgherd.forecast.durations import in_words, roughly
+from pgherd.forecast.headline import NO_STEPS
 from pgherd.plan.steps import Impact, describe_impact
 
 
@@ -63,16 +64,14 @@ def show_plan(session: Session, plan: ClusterPlan, options: PlanOptions) -> None
 
 
 def _noticed(totals: Totals, *, has_faults: bool = False, is_dangerous: bool = False) -> str:
-    """Summarize client impact and duration in one sentence."""
+    """Count the steps that clients notice, and add the duration."""
     counts = {**totals.impacts, "revoked privileges": totals.revocations}
     noticed = ", ".join(f"{describe_impact(impact)} ({count})" for impact, count in counts.items() if count)
-    ends = totals.write_pause and not any(one.ends_writes for one in Impact if one in totals.impacts)
-    pause = f"; writes pause for {roughly(totals.write_pause)}" if ends else ""
     length = f"all steps together take {roughly(totals.seconds)}"
     if has_faults and not noticed:
         return f"the plan is incomplete because of the errors below; {length}"
     nothing = " nothing of the steps, but see the warnings" if is_dangerous else " nothing"
-    return f"clients notice{f': {noticed}{pause}' if noticed else nothing}; {length}"
+    return f"clients notice{f': {noticed}' if noticed else nothing}; {length}"
 
 
 def _waits(steps: Sequence[PlannedStep]) -> Iterator[str]:
@@ -132,10 +131,12 @@ def print_plan(plan: ClusterPlan, options: PlanOptions) -> None:
         output.say(sentence, style="yellow")
     if steps or plan.impacts:
         output.say(_noticed(plan, has_faults=bool(plan.faults), is_dangerous=bool(plan.dangerous)))
+    if plan.headline != NO_STEPS:
+        output.verbatim(plan.headline, style="bold")
     for note in plan.notes:
         output.say(f"note        {note}")
     if plan.at_once is not None:
-        output.say(f"with --now nothing waits for a window: {_noticed(plan.at_once)}")
+        output.say(f"with --now nothing waits for a window: {_noticed(plan.at_once)}. {plan.at_once.headline}")
     for blocked in plan.held_back:
         output.say(f"held back   {blocked.what}: {blocked.because}", style="yellow")
     for reason in plan.waits_for if not steps else ():

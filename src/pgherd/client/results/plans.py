@@ -45,6 +45,8 @@ class HeldBack:
 class Totals:
     """The effect of all steps together. Durations are estimates in seconds."""
 
+    headline: str
+    """The effect on writes, other clients and the data, in a few sentences. The console shows the same text."""
     impacts: Mapping[str, int]
     """The number of steps with each effect on clients."""
     seconds: float

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Any
 
 from pgherd.client.results.plans import ClusterPlan, HeldBack, PlannedStep, Totals
@@ -13,27 +12,25 @@ from pgherd.client.views.preview import ClusterPreview
 from pgherd.errors import Invalid, KubernetesError, ManifestError
 from pgherd.facts.objects.differences import differences
 from pgherd.forecast.forecast import Forecast, ForecastStep
+from pgherd.forecast.headline import headline
 from pgherd.forecast.similar_steps import similar_steps
 from pgherd.kube.resources import resource_of
 from pgherd.plan.databases.access_steps import RevokePrivileges
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wait, leaves
-from pgherd.plan.tenants.warnings import DESTROYS_TENANT
 
 
 async def plan_of(session: Session, result: ClusterPreview, *, detailed: bool = False) -> ClusterPlan:
     """With ``detailed``, dry runs on the API server find the fields that the steps change."""
     plan, ahead = result.planned.plan, result.forecast
-    steps = ahead.changes or tuple(ForecastStep(1, "", step) for step in plan.effects)
     advice, context = result.planned.advice, result.planned.context
-    dropped_tenants = sum(warning.reason == DESTROYS_TENANT for warning in advice)
     return ClusterPlan(
-        **vars(_totals(replace(ahead, steps=steps), dropped_tenants)),
+        **vars(_totals(ahead)),
         cluster=str(plan.cluster),
         configuration=result.configuration,
         intent=tuple(result.intent),
         ends_deletion_protection=result.ends_protection,
-        steps=await _steps(session, steps, detailed=detailed),
+        steps=await _steps(session, ahead.changes, detailed=detailed),
         has_tenants=context is not None and context.postgresql.spec.tenants is not None,
         dangerous=tuple(warning.fault.path for warning in advice if warning.reason == "ParameterDangerous"),
         notes=tuple(ahead.notes),
@@ -70,10 +67,11 @@ async def _steps(session: Session, steps: Sequence[ForecastStep], *, detailed: b
     return tuple(planned)
 
 
-def _totals(forecast: Forecast, dropped_tenants: int = 0) -> Totals:
+def _totals(forecast: Forecast) -> Totals:
     impacts = Counter(_impacts([item.step for item in forecast.steps]))
     return Totals(
-        impacts=dict(impacts + Counter({str(Impact.DESTROY): dropped_tenants})),
+        headline=headline(forecast),
+        impacts=dict(impacts + Counter({str(Impact.DESTROY): forecast.dropped_tenants})),
         seconds=forecast.seconds,
         write_pause=forecast.write_pause,
         revocations=sum(isinstance(item.step, RevokePrivileges) for item in forecast.steps),

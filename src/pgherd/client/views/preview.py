@@ -39,7 +39,7 @@ from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.durations import Durations
-from pgherd.forecast.forecast import Forecast, ForecastStep, forecast
+from pgherd.forecast.forecast import Forecast, ForecastStep, Members, forecast
 from pgherd.forecast.headline import headline
 from pgherd.history.durations import measured, pauses
 from pgherd.history.edits import contents_of, creation_of, edits_between
@@ -194,7 +194,10 @@ def _unsimulated(planned: PlannedPass) -> Forecast:
     """Return the steps of one pass, for a cluster that is being deleted or has an invalid manifest."""
     manifest = planned.observed.manifest
     steps = tuple(ForecastStep(1, "", step) for step in planned.plan.effects)
-    return Forecast(steps, refusal="; ".join(map(str, manifest.faults)) if isinstance(manifest, ManifestError) else "")
+    if is_deleting(planned.observed):
+        return Forecast(steps, members=Members.DELETED)
+    refusal = "the manifest is invalid" if isinstance(manifest, ManifestError) else ""
+    return Forecast(steps, members=Members.UNKNOWN, refusal=refusal)
 
 
 async def _refusal(session: Session, planned: PlannedPass, ahead: Forecast, scenario: Scenario) -> str:
