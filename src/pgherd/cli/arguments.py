@@ -88,6 +88,16 @@ OptionalName = Annotated[
     ),
 ]
 """For commands that read or connect. A command that changes a cluster always needs its name."""
+NameOrMany = Annotated[
+    str,
+    typer.Argument(
+        help="Name of the cluster. Omit it with -A or -l.",
+        metavar="[NAME]",
+        show_default=False,
+        autocompletion=cluster_names,
+        callback=_in_its_namespace,
+    ),
+]
 Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.", callback=_keeping_one_document)]
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation.")]
 MemberOption = Annotated[str, typer.Option("--member", "-m", help="Alternative to the member argument.")]
@@ -101,6 +111,10 @@ Labels = Annotated[
 Wait = Annotated[bool, typer.Option("--wait", help="Wait until the change is in effect, as pgherd wait does.")]
 Timeout = Annotated[int, typer.Option(min=0, metavar="SECONDS", help="Stop waiting after this time.")]
 TIMEOUT = 1800
+OpenTimeout = Annotated[
+    int | None, typer.Option(min=0, metavar="SECONDS", help="Stop waiting after this time. Default: no limit.")
+]
+"""For work whose duration grows with the data."""
 
 
 def selection_of(names: list[str] | None, everywhere: bool, labels: str | None = None) -> ClusterSelection:

@@ -101,13 +101,17 @@ def result(value: T, form: Format, render: Callable[[T], object] | None = None) 
 class Results:
     """The newest result for each cluster or object of a command. See :func:`results`."""
 
-    def __init__(self, form: Format) -> None:
+    def __init__(self, form: Format = Format.TABLE) -> None:
         self._form = form
         self.documents: dict[object, Any] = {}
 
     def record(self, subject: object, value: object) -> None:
         if self._form.for_programs:
             self.documents[subject] = _document(value)
+
+
+UNRECORDED = Results()
+"""For work whose result no program reads."""
 
 
 @contextmanager
@@ -133,6 +137,11 @@ def manifest(value: Mapping[str, Any]) -> None:
     """Print a manifest as YAML that users can save. If programs get a document, the manifest is part of that."""
     if not _is_reserved:
         data(value, Format.YAML)
+
+
+def block(text: str) -> None:
+    """Print lines that users copy or save, exactly as they are."""
+    (sys.stderr if _is_reserved else sys.stdout).write(text)
 
 
 def data(value: Any, form: Format) -> None:

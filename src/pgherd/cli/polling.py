@@ -9,8 +9,8 @@ import asyncio
 import signal
 import textwrap
 import time
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
 from typing import TypeVar
 
 from pgherd.cli.operator_delay import reporting_delays
@@ -21,7 +21,7 @@ from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.client.waiting import attempts
 from pgherd.conditions.details import details_of
-from pgherd.errors import Overloaded, PgherdError, Unreachable
+from pgherd.errors import Overloaded, PgherdError, TimedOut, Unreachable
 from pgjobs.keys import SHORT_REPLAY
 
 T = TypeVar("T")
@@ -99,6 +99,19 @@ def cancel_at_sigterm() -> None:
     """Let this task clean up as after Ctrl-C, when a CI system or a kubelet stops the command."""
     if task := asyncio.current_task():
         asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, task.cancel)
+
+
+@asynccontextmanager
+async def time_limit(seconds: float | None) -> AsyncIterator[None]:
+    """Interrupt the block as Ctrl-C does, and raise TimedOut. Ask questions before it, or their time would count."""
+    limit = asyncio.timeout(seconds)
+    try:
+        async with limit:
+            yield
+    except TimeoutError:
+        if not limit.expired():
+            raise
+        raise TimedOut(f"stopped waiting after {seconds:g} s. To wait longer, raise --timeout") from None
 
 
 @contextmanager

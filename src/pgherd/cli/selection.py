@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 from typing import Any, TypeVar
 
 from pgherd.cli import output
+from pgherd.client.objects import Object
 from pgherd.client.refusals import explained
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
+from pgherd.facts.key import Key
+from pgherd.fields.rollout_groups import RolloutPlace, rollout_place
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import POSTGRESQLS
 
@@ -44,6 +48,16 @@ class ClusterSelection:
     def describe_absence(self, session: ReadingSession) -> str:
         matching = f" with the labels {self.labels}" if self.labels else ""
         return f"no clusters{matching} {'anywhere' if self.everywhere else f'in namespace {session.namespace}'}"
+
+
+def rollout_groups(clusters: Iterable[Object]) -> list[list[Key]]:
+    """Return the clusters by rollout group, the first group first."""
+
+    def place(metadata: Object) -> RolloutPlace:
+        return rollout_place(metadata.get("labels"))
+
+    ordered = sorted((cluster["metadata"] for cluster in clusters), key=place)
+    return [[Key(one["namespace"], one["name"]) for one in group] for _, group in groupby(ordered, place)]
 
 
 async def show_each(

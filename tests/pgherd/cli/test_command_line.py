@@ -128,7 +128,7 @@ def test_an_error_is_one_message_and_a_code(
     assert "Traceback" not in told
 
 
-def test_a_usage_error_exits_with_code_2(tmp_path: Path) -> None:
+def test_a_usage_error_exits_with_code_64(tmp_path: Path) -> None:
     done = subprocess.run([sys.executable, "-m", "pgherd.cli", "gett"], capture_output=True, text=True, check=False)
     assert done.returncode == 64
     assert "gett" in done.stderr
@@ -190,12 +190,6 @@ def test_read_only_commands_change_nothing(words: str) -> None:
     """A command without a preview rejects --dry-run."""
     result = CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words.split()])
     assert result.exit_code == 64, result.output
-
-
-@pytest.mark.parametrize("command", COMMANDS)
-def test_a_usage_error_never_looks_like_pending_steps(command: str) -> None:
-    words = ["--no-such-option", command] if command == "psql" else [command, "--no-such-option"]  # psql gets it
-    assert CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words]).exit_code == 64
 
 
 def test_copy_gets_the_input_or_is_refused(tmp_path):

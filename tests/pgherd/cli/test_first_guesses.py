@@ -58,7 +58,9 @@ async def test_the_only_cluster_needs_no_name(server: Server) -> None:
 
 @pytest.mark.parametrize("command", ["delete", "restart", "failover", "restore", "hibernate"])
 def test_a_change_always_needs_the_name(command: str) -> None:
-    assert "Missing argument" in CliRunner().invoke(app, [command]).output
+    ended = CliRunner().invoke(app, [command])
+    assert ended.exit_code == 64
+    assert "Missing argument" in ended.output or "give either the name of a cluster" in ended.output
 
 
 def test_a_preview_names_the_misspelt_field(tmp_path: Path) -> None:

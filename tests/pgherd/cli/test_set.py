@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from localkube.cluster import Cluster
-from pgherd.cli.actions.promote import exchange
+from pgherd.cli.actions.promote import RoleOptions, exchange
 from pgherd.cli.changes.set_fields import ChangeOptions, change, sleep
 from pgherd.client.manifests.apply import change as send
 from pgherd.errors import Conflict, PgherdError
@@ -128,7 +128,7 @@ async def test_writes_do_not_go_to_the_standby_of_another_cluster_of_that_name(s
         POSTGRESQLS, {**manifest, "metadata": {"name": "acid-b", "namespace": "default"}, "spec": spec}
     )
     with pytest.raises(PgherdError, match="acid-b is not a standby cluster of"):
-        await exchange(server.invocation, NAME, "acid-b", yes=True)
+        await exchange(server.invocation, NAME, "acid-b", RoleOptions(yes=True))
     assert "standby" not in (await server.kube.get(CLUSTER))["spec"]
 
 

@@ -56,7 +56,7 @@ def edited(section: dict[str, Any], *words: str, direction: str = "import") -> d
 def test_each_flag_that_persists_has_an_opposite(direction: str) -> None:
     options = {one.opts[0]: one for one in command_of(direction).params if one.opts[0].startswith("--")}
     # A new URL replaces the stored one, and the labels of Secrets are tested with an API server.
-    others = {"--from", "--to", "--yes", *(f"--{mode}" for mode in transfers.MODES)}
+    others = {"--from", "--to", "--yes", "--timeout", "--output", *(f"--{mode}" for mode in transfers.MODES)}
     reached = set()
     for flag in {flag for flag in options if not flag.startswith("--no-")} - others:
         value, opposite = [] if options[flag].is_flag else ["dump"], options[f"--no-{flag[2:]}"]

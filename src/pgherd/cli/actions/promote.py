@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Mapping
-from dataclasses import replace
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from http import HTTPStatus
 from typing import Any
@@ -18,11 +18,13 @@ from pgherd.cli import output
 from pgherd.cli.actions.operations import perform
 from pgherd.cli.actions.tenants import tell_tenants, tenant_warning
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.polling import on_interrupt, report_until
+from pgherd.cli.output import Format
+from pgherd.cli.polling import on_interrupt, report_until, time_limit
 from pgherd.cli.role_obstacle import ObstacleLimit
 from pgherd.client.cluster_pair import password_warnings
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.queries import rows
+from pgherd.client.results.operations import RoleChange
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
@@ -52,8 +54,29 @@ STATUS_LAG = 15.0
 """Seconds for which the status may still name an obstacle that the user has removed in the other cluster."""
 
 
-async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) -> None:
+@dataclass(frozen=True)
+class RoleOptions:
+    """Options shared by these commands."""
+
+    yes: bool = False
+    force: bool = False
+    form: Format = Format.TABLE
+    timeout: float | None = None
+
+
+@contextlib.asynccontextmanager
+async def _reporting(change: RoleChange, options: RoleOptions) -> AsyncIterator[None]:
+    """Limit the time of the block that waits for the roles, and print the result however it ends."""
+    with output.results(options.form) as results:
+        results.record(change.namespace, change)
+        async with time_limit(options.timeout):
+            yield
+        results.record(change.namespace, replace(change, is_done=True))
+
+
+async def promote(invocation: Invocation, name: str, options: RoleOptions) -> None:
     """Remove ``spec.standby`` and wait until the cluster accepts writes."""
+    force, yes = options.force, options.yes
     async with invocation.session() as session:
         seen = await find(session, name)
         warning = " Its source is not checked, so both clusters may accept writes, or rows be lost." if force else ""
@@ -73,9 +96,10 @@ async def promote(invocation: Invocation, name: str, *, force: bool, yes: bool) 
             await ManifestEdit(session, seen, _promotion(None)).send()
         else:
             await _promote_as_shown(session, seen, members)
-        if force:
-            await perform(session, name, "Promote", {})
-        await _wait(edit, "f", "accepts writes")
+        async with _reporting(RoleChange(session.namespace, promoted=name), options):
+            if force:
+                await perform(session, name, "Promote", {})
+            await _wait(edit, "f", "accepts writes")
         await tell_tenants(invocation, session, name, (seen["spec"].get("standby") or {}).get("standby_host") or "")
 
 
@@ -147,30 +171,36 @@ def changed_parameters(view: PatroniCluster | Unknown) -> str:
     return f" The promotion changes {changes}. To keep a value, set it in spec.postgresql.parameters."
 
 
-async def demote(invocation: Invocation, name: str, source: str, *, force: bool, yes: bool) -> None:
+async def demote(invocation: Invocation, name: str, source: str, options: RoleOptions) -> None:
     """Write ``source`` into ``spec.standby``, and wait until the cluster follows it."""
     async with invocation.session() as session:
         edit = _source_edit(session, await find(session, name), source)
         await _require_members(edit)
         edit.announce(output.warn)
-        loss = " Data that the new source does not have will be lost." if force else ""
+        loss = " Data that the new source does not have will be lost." if options.force else ""
         confirm(
             f"Make {session.namespace}/{name} on {session.server} a standby of {source}? Its writes stop.{loss}",
-            yes=yes,
+            yes=options.yes,
         )
         await edit.send()
-        if force:
-            try:
-                await perform(session, name, "Demote", {})
-            except (KubernetesError, Unreachable):
-                raise  # the operation may still run
-            except PgherdError:
-                await replace(edit, patch={"spec": {"standby": edit.seen["spec"].get("standby")}}).send()
-                raise
-        await _wait(edit, "t", f"follows {source}")
+        async with _reporting(RoleChange(session.namespace, demoted=name, source=source), options):
+            if options.force:
+                await _discard_own_data(edit)
+            await _wait(edit, "t", f"follows {source}")
 
 
-async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) -> None:
+async def _discard_own_data(edit: ManifestEdit) -> None:
+    """Force the demotion. If the operator refuses, take the edit back."""
+    try:
+        await perform(edit.session, edit.name, "Demote", {})
+    except (KubernetesError, Unreachable):
+        raise  # the operation may still run
+    except PgherdError:
+        await replace(edit, patch={"spec": {"standby": edit.seen["spec"].get("standby")}}).send()
+        raise
+
+
+async def exchange(invocation: Invocation, name: str, other: str, options: RoleOptions) -> None:
     """Promote the standby cluster ``other`` and make ``name`` its standby.
 
     ``name`` stops first, so no row is lost; writes stop until ``other`` is promoted.
@@ -197,16 +227,17 @@ async def exchange(invocation: Invocation, name: str, other: str, *, yes: bool) 
         confirm(
             f"Promote {other} and make {session.namespace}/{name} on {session.server} its standby? Writes pause for"
             f" several seconds. {EMPTY_UNLOGGED} {NEW_SLOTS}{await tenant_warning(session, name)}",
-            yes=yes,
+            yes=options.yes,
         )
         again = f"pgherd switchover {name} --to-cluster {other} -n {session.namespace}"
         with on_interrupt(
             f"the switchover is incomplete; both clusters may be read-only. To fix: {again}", BaseException
         ):
             await demotion.send()
-            await _wait(demotion, "t", f"follows {other}", patience=USUAL_HANDOVER)
-            await promotion.send()
-            await _wait(promotion, "f", "accepts writes", earlier=demotion, patience=USUAL_HANDOVER)
+            async with _reporting(RoleChange(session.namespace, other, name, source=other), options):
+                await _wait(demotion, "t", f"follows {other}", patience=USUAL_HANDOVER)
+                await promotion.send()
+                await _wait(promotion, "f", "accepts writes", earlier=demotion, patience=USUAL_HANDOVER)
         await tell_tenants(invocation, session, other, name)
         output.say(f"to switch back: pgherd switchover {other} --to-cluster {name}")
 

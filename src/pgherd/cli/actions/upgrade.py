@@ -6,8 +6,8 @@ interrupted at any time.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
 from pgherd.api.operation import GROUP, KIND, VERSION
@@ -16,20 +16,22 @@ from pgherd.cli.actions.operations import OperationRequest, ask, follow, perform
 from pgherd.cli.changes.plan import PlanOptions, show_scenario
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operator_delay import reporting_delays
-from pgherd.cli.polling import until
+from pgherd.cli.output import Format
+from pgherd.cli.polling import time_limit, until
+from pgherd.cli.selection import ClusterSelection, rollout_groups
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.operations import requests
 from pgherd.client.recovery.previous_data import REFRESHES, rollback_outlook
+from pgherd.client.results.operations import OperationResult
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import Scenario
 from pgherd.errors import PgherdError
+from pgherd.facts.key import Key
 from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.fields.copies import EMPTY_UNLOGGED
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
-from pgherd.kube.reader import Selection
-from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.operations.version import upgrade_name
 from pgjobs.keys import LOGICAL_UPGRADE, UPGRADE_FAILED_AT
 
@@ -43,6 +45,8 @@ class Target:
     only_check: bool = False
     yes: bool = False
     logical: bool = False
+    form: Format = Format.TABLE
+    timeout: float | None = None
 
     def arguments(self, **others: str) -> dict[str, str]:
         """Arguments of the Upgrade operation."""
@@ -54,35 +58,59 @@ class Target:
         return {"metadata": {"annotations": annotations}, "spec": {"postgresql": {"version": self.version}}}
 
 
-async def upgrade(invocation: Invocation, name: str, target: Target) -> None:
-    """Upgrade one cluster or, without a name, all older clusters of the namespace in sequence.
+async def upgrade(invocation: Invocation, selection: ClusterSelection, target: Target) -> None:
+    """Upgrade the named cluster, or all selected ones that are older, in the order of their rollout groups.
 
-    Stops at the first failure and raises PgherdError with each problem and its fix.
+    The first failure raises PgherdError with each problem and its fix. The timeout applies to each cluster.
     """
     async with invocation.session() as session:
-        names = [name] if name else await _below(session, target.version)
-        if not names:
-            output.say(f"no cluster in {session.namespace} is older than PostgreSQL {target.version}")
-            return
-        if not target.logical:
-            # Patroni starts the new version in recovery, as after each restart of a pod.
-            output.note(EMPTY_UNLOGGED)
-        if not target.only_check:
-            for each in names:
-                await _preview(session, each, target)
-                (await _edit(session, each, target)).announce(output.warn)
-            if target.logical:
-                output.say(REFRESHES)
-            question = f"Upgrade {', '.join(names)} on {session.server} to PostgreSQL {target.version}?"
-            confirm(f"{question} Nothing stops before every check has passed. {PAUSE_IMPACT}", yes=target.yes)
-        for each in names:
-            await find(session, each)
-            if name == "":
-                output.say(f"{each}:")
-            checked = await perform(session, each, "Upgrade", target.arguments(check="true"))
-            has_it_already = not checked.status.steps
-            if not target.only_check and not has_it_already:
-                await (upgrade_logically if target.logical else _upgrade_in_place)(session, each, target)
+        keys = await _chosen(session, selection, int(target.version))
+        with output.results(target.form, as_array=not selection.names) as results:
+            if not keys:
+                place = "any namespace" if selection.everywhere else session.namespace
+                output.say(f"no cluster in {place} is older than PostgreSQL {target.version}")
+                return
+            await _announce(session, keys, target)
+            for key in keys:
+                results.record(key, OperationResult(*key, "Upgrade"))
+            for key in keys:
+                if not selection.names:
+                    output.say(f"{_title(session, key)}:")
+                async with time_limit(target.timeout):
+                    await _upgrade_one(session.in_namespace(key.namespace), key.name, target, results)
+
+
+async def _announce(session: Session, keys: Sequence[Key], target: Target) -> None:
+    """Print the steps, and ask for confirmation."""
+    if not target.logical:
+        # Patroni starts the new version in recovery, as after each restart of a pod.
+        output.note(EMPTY_UNLOGGED)
+    if target.only_check:
+        return
+    for namespace, name in keys:
+        await _preview(session.in_namespace(namespace), name, target)
+        (await _edit(session.in_namespace(namespace), name, target)).announce(output.warn)
+    if target.logical:
+        output.say(REFRESHES)
+    names = ", ".join(_title(session, key) for key in keys)
+    question = f"Upgrade {names} on {session.server} to PostgreSQL {target.version}?"
+    confirm(f"{question} Nothing stops before every check has passed. {PAUSE_IMPACT}", yes=target.yes)
+
+
+def _title(session: Session, key: Key) -> str:
+    return key.name if key.namespace == session.namespace else str(key)
+
+
+async def _upgrade_one(session: Session, name: str, target: Target, results: output.Results) -> None:
+    await find(session, name)
+    checked = await perform(session, name, "Upgrade", target.arguments(check="true"), results)
+    has_it_already = not checked.status.steps
+    if not target.only_check and not has_it_already:
+        # The check's success must not stand for an upgrade that never starts.
+        results.record(
+            (session.namespace, name), OperationResult(session.namespace, name, "Upgrade", target.arguments())
+        )
+        await (upgrade_logically if target.logical else _upgrade_in_place)(session, name, target, results)
 
 
 async def _edit(session: Session, name: str, target: Target) -> ManifestEdit:
@@ -107,10 +135,11 @@ async def _preview(session: Session, name: str, target: Target) -> None:
         output.note(f"cannot preview the upgrade of {name}: {error}", style="yellow")
 
 
-async def _below(session: Session, version: str) -> list[str]:
-    clusters = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
-    names = sorted(cluster.metadata.name for cluster in clusters)
-    return [name for name in names if _is_below(await find(session, name), int(version))]
+async def _chosen(session: Session, selection: ClusterSelection, version: int) -> list[Key]:
+    if selection.names:
+        return [Key(session.namespace, name) for name in selection.names]
+    clusters = await (selection.require if selection.labels else selection.read)(session)
+    return [key for group in rollout_groups(one for one in clusters if _is_below(one, version)) for key in group]
 
 
 def _is_below(cluster: Mapping[str, Any], version: int) -> bool:
@@ -120,7 +149,7 @@ def _is_below(cluster: Mapping[str, Any], version: int) -> bool:
     return declared < version or running < version == declared
 
 
-async def _upgrade_in_place(session: Session, name: str, target: Target) -> None:
+async def _upgrade_in_place(session: Session, name: str, target: Target, results: output.Results) -> None:
     previous = {operation.metadata.name for operation in await requests.of_cluster(session, name)}
     edit = await _edit(session, name, target)
     await edit.send()
@@ -135,10 +164,12 @@ async def _upgrade_in_place(session: Session, name: str, target: Target) -> None
     late = f"the operator has not started the upgrade of {name}; pgherd status {name} shows why"
     async with reporting_delays(session, name):
         operation = await until(started, TAKEN_UP_WITHIN, late)
-    await follow(session, operation)
+    await follow(session, operation, results)
 
 
-async def upgrade_logically(session: Session, name: str, target: Target) -> None:
+async def upgrade_logically(
+    session: Session, name: str, target: Target, results: output.Results = output.UNRECORDED
+) -> None:
     """Create the operation before the version is raised, so that the operator creates none for an upgrade in place."""
     edit = await _edit(session, name, target)
     manifest = await requests.operation_manifest(session, name, "Upgrade", target.arguments(), after=target.patch())
@@ -146,14 +177,14 @@ async def upgrade_logically(session: Session, name: str, target: Target) -> None
     operation = await requests.request(session, name, manifest)
     # Another change would use up the generation and fail the operation. The version must not be raised then.
     await edit.send(as_seen=True)
-    await follow(session, operation)
+    await follow(session, operation, results)
 
 
 def _upgrades_to(operation: PostgresOperation, version: str) -> bool:
     return operation.spec.action == "Upgrade" and operation.spec.arguments.get("to") == version
 
 
-async def roll_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bool = False) -> None:
+async def roll_back(invocation: Invocation, name: str, request: OperationRequest) -> None:
     """Show the data loss, ask for confirmation, and roll back. What the user has read becomes a precondition."""
     async with invocation.session() as session:
         outlook = await rollback_outlook(session, name, await read_members(session, name))
@@ -163,8 +194,5 @@ async def roll_back(invocation: Invocation, name: str, *, yes: bool, dry_run: bo
         output.say(paragraph.text)
         for item in paragraph.items:
             output.verbatim(f"  {item}")
-    consequence = "" if dry_run else outlook.consequence
-    request = OperationRequest(
-        "Revert", yes=yes, dry_run=dry_run, preconditions=outlook.preconditions, consequence=consequence
-    )
-    await ask(invocation, name, request)
+    consequence = "" if request.dry_run else outlook.consequence
+    await ask(invocation, name, replace(request, preconditions=outlook.preconditions, consequence=consequence))

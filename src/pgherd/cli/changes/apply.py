@@ -11,28 +11,33 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Mapping
+from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass
 from itertools import chain
 from typing import Any
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.cli.arguments import TIMEOUT
+from pgherd.cli.changes.awaiting import await_changes, record
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.output import note, say
+from pgherd.cli.output import Format, note, results, say
 from pgherd.client.manifests.apply import as_written, present_version, send
 from pgherd.client.manifests.files import files_of, objects
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import Validation, validate_object
 from pgherd.client.objects import controller_id
 from pgherd.client.operations.windows import open_window_annotation
+from pgherd.client.results.changes import ObjectChange, Outcome
 from pgherd.client.session import Session
 from pgherd.client.settings import readable
 from pgherd.errors import Fault, PgherdError
 from pgherd.facts.objects.differences import differences
+from pgherd.facts.objects.merge_patch import merge_patch
 from pgherd.kube.resources import NAMESPACES, POSTGRESQLS, resource_of
 
 REQUIRED = ("", "apiVersion", "kind", "metadata.name")
 """Fields without which no request can be built."""
+AS_IN_KUBECTL = {Outcome.CREATED: "created", Outcome.CHANGED: "configured", Outcome.UNCHANGED: "unchanged"}
 
 
 @dataclass(frozen=True)
@@ -44,42 +49,50 @@ class ApplyOptions:
     anyway: bool = False
     yes: bool = False
     now: bool = False
+    wait: bool = False
+    timeout: float = TIMEOUT
+    form: Format = Format.TABLE
 
 
-async def apply(invocation: Invocation, files: list[str], options: ApplyOptions) -> list[str]:
-    """Validate and apply the files in order, but Namespaces first. Returns their clusters as NAMESPACE/NAME.
+async def apply(invocation: Invocation, files: list[str], options: ApplyOptions) -> None:
+    """Validate and apply the files in order, but Namespaces first.
 
     A directory stands for all manifests in it.
     """
-    async with invocation.session() as session:
-        return await _apply_files(session, files_of(files), options, invocation)
+    with results(options.form, as_array=True) as recorded:
+        async with invocation.session() as session:
+            made = [record(recorded, one) async for one in _apply_files(session, files_of(files), options, invocation)]
+        if options.wait:
+            clusters = [one for one in made if one.kind == POSTGRESQLS.kind]
+            await await_changes(invocation, clusters, options.timeout, recorded)
 
 
 async def apply_file(session: Session, file: str, options: ApplyOptions, invocation: Invocation = Invocation()) -> None:
     """Apply one file. If any object in it has an error, nothing is sent."""
-    await _apply_files(session, [file], options, invocation)
+    async for _ in _apply_files(session, [file], options, invocation):
+        pass
 
 
-async def _apply_files(session: Session, files: list[str], options: ApplyOptions, invocation: Invocation) -> list[str]:
+async def _apply_files(
+    session: Session, files: list[str], options: ApplyOptions, invocation: Invocation
+) -> AsyncIterator[ObjectChange]:
     """Validate each file as late as possible, because an earlier one can change the operator's configuration."""
     with_namespaces = [file for file in files if any(one.kind == NAMESPACES.kind for one in objects(file))]
     validated = {file: await _validated(session, file, options, invocation) for file in with_namespaces}
-    absent, clusters = set(), []
+    absent = set()
     for manifest in chain.from_iterable(validated.values()):
         if manifest["kind"] == NAMESPACES.kind:
             if options.dry_run and await session.kube.find(NAMESPACES.of(manifest)) is None:
                 absent.add(manifest["metadata"]["name"])
-            await _send(session, manifest, options)
+            yield await _send(session, manifest, options)
     for file in files:
         for manifest in validated.get(file) or await _validated(session, file, options, invocation):
             if manifest["metadata"].get("namespace") in absent:
                 ref = resource_of(str(manifest["kind"])).of(manifest)
                 say(f"{ref.resource}/{ref.name} created (dry run; unchecked, because its namespace is new)")
+                yield ObjectChange(ref.namespace, ref.name, Outcome.CREATED, manifest["kind"], dry_run=True)
             elif manifest["kind"] != NAMESPACES.kind:
-                await _apply_object(session, manifest, options)
-            if manifest["kind"] == POSTGRESQLS.kind:
-                clusters.append(f"{manifest['metadata']['namespace']}/{manifest['metadata']['name']}")
-    return clusters
+                yield await _apply_object(session, manifest, options)
 
 
 async def _validated(
@@ -110,7 +123,7 @@ async def _validated(
     return [_complete(session, one.content, invocation) for one in contents]
 
 
-async def _apply_object(session: Session, manifest: dict[str, Any], options: ApplyOptions) -> None:
+async def _apply_object(session: Session, manifest: dict[str, Any], options: ApplyOptions) -> ObjectChange:
     """Send one object. On a terminal, a cluster's forecast comes first."""
     if options.now and manifest["kind"] == POSTGRESQLS.kind:
         manifest["metadata"]["annotations"] = {
@@ -119,7 +132,7 @@ async def _apply_object(session: Session, manifest: dict[str, Any], options: App
         }
     if manifest["kind"] == POSTGRESQLS.kind and sys.stdin.isatty() and not options.dry_run and not options.yes:
         manifest = await _shown(session, manifest)
-    await _send(session, manifest, options)
+    return await _send(session, manifest, options)
 
 
 def check(document: Document, config: OperatorConfiguration | None = None) -> Validation:
@@ -200,14 +213,16 @@ async def _shown(session: Session, manifest: dict[str, Any]) -> dict[str, Any]:
     return {**manifest, "metadata": {**manifest["metadata"], **version}}
 
 
-async def _send(session: Session, manifest: Mapping[str, Any], options: ApplyOptions) -> None:
+async def _send(session: Session, manifest: Mapping[str, Any], options: ApplyOptions) -> ObjectChange:
     resource = resource_of(str(manifest["kind"])).whole()
     ref = resource.of(manifest)
     before = await session.kube.find(ref)
     after = await send(session.kube, manifest, force_conflicts=options.force_conflicts, dry_run=options.dry_run)
     changes = differences(resource.kind, before, after) if before else []
-    done = "created" if before is None else "configured" if changes else "unchanged"
-    say(f"{ref.resource}/{ref.name} {done}{' (dry run)' if options.dry_run else ''}")
+    outcome = Outcome.CREATED if before is None else Outcome.CHANGED if changes else Outcome.UNCHANGED
+    say(f"{ref.resource}/{ref.name} {AS_IN_KUBECTL[outcome]}{' (dry run)' if options.dry_run else ''}")
     if options.dry_run:
         for change in changes:
             say(f"  {change}")
+    patch = merge_patch({"spec": (before or {}).get("spec") or {}}, {"spec": after.get("spec") or {}})
+    return ObjectChange(ref.namespace, ref.name, outcome, resource.kind, options.dry_run, tuple(changes), patch=patch)

@@ -16,12 +16,15 @@ import typer
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.cli import output
+from pgherd.cli.changes.awaiting import await_changes, record
+from pgherd.cli.changes.set_fields import ChangeOptions
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.client.manifests.apply import send
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.new_manifest import Choices, new_manifest, owner_login
 from pgherd.client.manifests.validation import validate_object
 from pgherd.client.objects import at_path
+from pgherd.client.results.changes import Creation, Outcome
 from pgherd.client.settings import readable
 from pgherd.errors import Fault, ManifestError, PgherdError
 from pgherd.facts import deletion_protection
@@ -83,7 +86,7 @@ def show(name: str, namespace: str, choices: Choices, config: OperatorConfigurat
     found = validate_object(Document(manifest, {}), config)
     if faults := [*found.faults, *found.skipped, *_unusable_names(manifest["spec"])]:
         raise ManifestError(f"postgresql {name}", faults)
-    output.data(manifest, output.Format.YAML)
+    output.manifest(manifest)
     for warning in found.warnings:
         output.note(f"warning: {warning}", style="yellow")
     if not manifest["spec"].get("backup", {}).get("destination"):
@@ -102,7 +105,13 @@ def _unusable_names(spec: Mapping[str, Any]) -> Iterator[Fault]:
             yield Fault(path, "its Secrets cannot have capital letters", f"use --database {name.lower()}")
 
 
-async def create(invocation: Invocation, name: str, choices: Choices, *, yes: bool) -> None:
+def preview(name: str, namespace: str, choices: Choices, form: output.Format) -> None:
+    """Print the manifest without contacting the API server."""
+    manifest = show(name, namespace, choices)
+    output.result(Creation(namespace, name, Outcome.CREATED, dry_run=True, manifest=manifest), form)
+
+
+async def create(invocation: Invocation, name: str, choices: Choices, options: ChangeOptions) -> None:
     """Apply the manifest as ``pgherd apply`` would, so that an edited copy can be applied later."""
     async with invocation.session() as session:
         place = f"{session.namespace}/{name}"
@@ -110,10 +119,13 @@ async def create(invocation: Invocation, name: str, choices: Choices, *, yes: bo
             raise PgherdError(f"postgresql {place} exists already. To fix: choose another name, or use pgherd set")
         manifest = show(name, session.namespace, choices, await readable(session))
         with redirect_stdout(sys.stderr):
-            confirm(f"Create {place} on {session.server}?", yes=yes)
-        manifest["metadata"]["resourceVersion"] = NO_VERSION
-        await send(session.kube, manifest)
+            confirm(f"Create {place} on {session.server}?", yes=options.yes)
+        await send(session.kube, {**manifest, "metadata": {**manifest["metadata"], "resourceVersion": NO_VERSION}})
     output.note(f"postgresql {place} created. Next: pgherd status {name}")
     for database, prepared in manifest["spec"].get("preparedDatabases", {}).items():
         if prepared.get("defaultUsers"):
             output.note(f"For your application: pgherd connect {name} -U {owner_login(database)} -d {database}")
+    with output.results(options.form) as results:
+        made = record(results, Creation(session.namespace, name, Outcome.CREATED, manifest=manifest))
+        if options.wait:
+            await await_changes(invocation, [made], options.timeout, results)

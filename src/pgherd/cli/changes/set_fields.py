@@ -11,28 +11,35 @@ import sys
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from pgherd.cli import output
+from pgherd.cli.arguments import TIMEOUT
+from pgherd.cli.changes.awaiting import await_changes, record
 from pgherd.cli.changes.plan import PlanOptions, show_one
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operator_delay import reporting_delays
-from pgherd.cli.polling import LONG_PAUSE, PAUSE, on_interrupt
+from pgherd.cli.output import Format
+from pgherd.cli.polling import LONG_PAUSE, PAUSE, on_interrupt, time_limit
 from pgherd.cli.role_obstacle import ObstacleLimit, obstacle_in
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import validate_object
 from pgherd.client.objects import Object, conditions_of, controller_id
 from pgherd.client.operations.requests import of_cluster
+from pgherd.client.results.changes import ObjectChange, Outcome
+from pgherd.client.results.plans import ClusterPlan
 from pgherd.client.session import Session
 from pgherd.client.settings import UnknownSettings, readable
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.errors import Overloaded, PgherdError, Unreachable
+from pgherd.facts.objects.differences import differences
 from pgherd.facts.objects.merge_patch import merged
 from pgherd.facts.reports.upgrades import read_previous_data
 from pgherd.fields.stops import stop_of
+from pgherd.kube.resources import POSTGRESQLS
 from pgherd.plan.steps import leaves
 
 
@@ -42,30 +49,46 @@ class ChangeOptions:
 
     yes: bool = False
     dry_run: bool = False
+    wait: bool = False
+    timeout: float = TIMEOUT
+    form: Format = Format.TABLE
 
 
 async def change(invocation: Invocation, name: str, patch: Mapping[str, Any], options: ChangeOptions) -> None:
     """Change a cluster by a merge patch of its manifest."""
-    async with invocation.session() as session:
-        await change_one(session, name, patch, options)
+    with output.results(options.form) as results:
+        async with invocation.session() as session:
+            made = await change_one(session, name, patch, options, results)
+        if options.wait:
+            await await_changes(invocation, [made], options.timeout, results)
 
 
-async def change_one(session: Session, name: str, patch: Mapping[str, Any], options: ChangeOptions) -> None:
+async def change_one(
+    session: Session,
+    name: str,
+    patch: Mapping[str, Any],
+    options: ChangeOptions,
+    results: output.Results = output.UNRECORDED,
+) -> ObjectChange:
     """Show the steps and send the patch. Asks first if clients are affected or a part is held back.
 
     Raises PgherdError for invalid values.
     """
     resource = await find(session, name)
     desired = merged(resource, patch)
+    made = ObjectChange(session.namespace, name, Outcome.UNCHANGED, dry_run=options.dry_run, patch=patch)
     if desired == resource:
+        record(results, made)
         output.say(f"postgresql {session.namespace}/{name} already has these values")
         await _await_start(session, resource, patch, options)
-        return
+        return made
     config = await readable(session, controller_id(resource), name)
     known, new = (validate_object(Document(one, {}), config, created=True).faults for one in (resource, desired))
     if faults := [str(fault) for fault in new if fault not in known]:
         raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
-    asks = await _preview(session, name, patch, dry_run=options.dry_run)
+    plan = await _preview(session, name, patch, options)
+    changed = tuple(differences(POSTGRESQLS.kind, resource, desired))
+    made = replace(made, outcome=Outcome.CHANGED, differences=changed, plan=plan)
     if desired["spec"].get("numberOfInstances") != resource["spec"].get("numberOfInstances"):
         await _warn_of_lost_rollback(session, name, desired["spec"]["numberOfInstances"])
     edit = ManifestEdit(session, resource, patch)
@@ -73,12 +96,14 @@ async def change_one(session: Session, name: str, patch: Mapping[str, Any], opti
     if options.dry_run:
         if desired["spec"] != resource["spec"]:
             output.note(f"without --dry-run, this changes the manifest of {session.namespace}/{name}")
-        return
-    if asks:
+        return record(results, made)
+    if _needs_confirmation(plan, patch):
         confirm(f"Change {session.namespace}/{name} on {session.server}?", yes=options.yes)
     await edit.send(as_seen=True)
     output.say(f"postgresqls.acid.zalan.do/{name} changed")
+    record(results, made)
     await _await_start(session, resource, patch, options)
+    return made
 
 
 async def _await_start(session: Session, seen: Object, patch: Mapping[str, Any], options: ChangeOptions) -> None:
@@ -89,8 +114,8 @@ async def _await_start(session: Session, seen: Object, patch: Mapping[str, Any],
         return
     if "hibernated" not in fields and seen["spec"].get("hibernated"):
         return  # it only changes the number of members that a wake will start
-    with on_interrupt(f"the operator starts {name} without this command, as soon as it can"):
-        async with reporting_delays(session, name):
+    async with time_limit(options.timeout), reporting_delays(session, name):
+        with on_interrupt(f"the operator starts {name} without this command, as soon as it can"):
             while True:
                 with suppress(Unreachable, Overloaded):
                     resource = await find(session, name)
@@ -100,21 +125,27 @@ async def _await_start(session: Session, seen: Object, patch: Mapping[str, Any],
                 await asyncio.sleep(PAUSE)
 
 
-async def _preview(session: Session, name: str, patch: Mapping[str, Any], *, dry_run: bool) -> bool:
-    """Print the steps. True if the change needs a confirmation, as does one whose steps are unknown."""
+async def _preview(session: Session, name: str, patch: Mapping[str, Any], options: ChangeOptions) -> ClusterPlan | None:
+    """Print and return the steps; None if they are unknown. Raises PgherdError if the operator would refuse."""
     try:
         plan = await show_one(session, name, PlanOptions(), patch)
     except UnknownSettings:
-        if dry_run:
+        if options.dry_run:
             raise
         output.note("cannot preview this change without the operator's settings", style="yellow")
-        return True
+        return None
     changed = set(leaves(dict(patch)))
     held = [text for path, text in plan.held_parameters.items() if path.partition("[")[0] in changed]
     if faults := [*plan.faults, *held]:
         raise PgherdError(f"postgresql {session.namespace}/{name} was not changed: {'; '.join(faults)}")
+    return plan
+
+
+def _needs_confirmation(plan: ClusterPlan | None, patch: Mapping[str, Any]) -> bool:
+    if plan is None:
+        return True
     # Scripts have always been able to set such a parameter without --yes.
-    is_dangerous = sys.stdin.isatty() and not changed.isdisjoint(plan.dangerous)
+    is_dangerous = sys.stdin.isatty() and not set(leaves(dict(patch))).isdisjoint(plan.dangerous)
     return bool(plan.impacts or plan.held_back or is_dangerous)
 
 
@@ -141,19 +172,37 @@ async def _await_operations(session: Session, name: str) -> None:
             await asyncio.sleep(LONG_PAUSE)
 
 
+def hibernation(*, asleep: bool) -> dict[str, Any]:
+    """Return the patch that hibernates or wakes a cluster."""
+    return {"spec": {"hibernated": True if asleep else None}}
+
+
 async def sleep(invocation: Invocation, name: str, options: ChangeOptions, *, asleep: bool) -> None:
-    """Hibernate the cluster if ``asleep`` is true, otherwise wake it. Return once that can begin."""
-    async with invocation.session() as session:
-        resource = await find(session, name)
-        patch = {"spec": {"hibernated": True if asleep else None}}
-        if bool(resource["spec"].get("hibernated")) == asleep:
-            output.say(f"postgresql {session.namespace}/{name} is {'already' if asleep else 'not'} hibernated")
-            await _await_start(session, resource, patch, options)
-            return
-        await change_one(session, name, patch, options)
-        if asleep and not options.dry_run:
-            await _await_operations(session, name)
-    if not options.dry_run:
-        output.say(
-            f"pgherd {'wake' if asleep else 'status'} {name} {'starts it again' if asleep else 'shows progress'}"
+    """Hibernate the cluster if ``asleep`` is true, otherwise wake it. Without ``wait``, return once that can begin."""
+    with output.results(options.form) as results:
+        async with invocation.session() as session:
+            made = await _sleep(session, name, options, results, asleep=asleep)
+        if options.wait:
+            await await_changes(invocation, [made], options.timeout, results)
+
+
+async def _sleep(
+    session: Session, name: str, options: ChangeOptions, results: output.Results, *, asleep: bool
+) -> ObjectChange:
+    resource, patch = await find(session, name), hibernation(asleep=asleep)
+    if bool(resource["spec"].get("hibernated")) == asleep:
+        output.say(f"postgresql {session.namespace}/{name} is {'already' if asleep else 'not'} hibernated")
+        kept = {"spec": {"hibernated": resource["spec"].get("hibernated")}}  # it may be false instead of absent
+        made = record(
+            results, ObjectChange(session.namespace, name, Outcome.UNCHANGED, dry_run=options.dry_run, patch=kept)
         )
+        await _await_start(session, resource, patch, options)
+        return made
+    made = await change_one(session, name, patch, options, results)
+    if options.dry_run:
+        return made
+    if asleep:
+        async with time_limit(options.timeout):
+            await _await_operations(session, name)
+    output.say(f"pgherd {'wake' if asleep else 'status'} {name} {'starts it again' if asleep else 'shows progress'}")
+    return made

@@ -1,45 +1,37 @@
-"""``pgherd set -l``: changes the selected clusters group by group, and stops at the first that fails."""
+"""``set``, ``hibernate`` and ``wake`` with ``-l``: changes clusters group by group, and stops at the first failure."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from itertools import groupby
 from typing import Any
 
 from pgherd.cli import output
+from pgherd.cli.changes.awaiting import await_changes, record
 from pgherd.cli.changes.set_fields import ChangeOptions, change_one
-from pgherd.cli.changes.wait import WaitOptions, wait
 from pgherd.cli.invocation import Invocation
-from pgherd.cli.selection import ClusterSelection
-from pgherd.client.objects import Object
-from pgherd.facts.key import Key
-from pgherd.fields.rollout_groups import RolloutPlace, rollout_place
+from pgherd.cli.selection import ClusterSelection, rollout_groups
+from pgherd.client.results.changes import ObjectChange, Outcome
 
 
 async def change(
-    invocation: Invocation, selection: ClusterSelection, patch: Mapping[str, Any], options: ChangeOptions, timeout: int
+    invocation: Invocation, selection: ClusterSelection, patch: Mapping[str, Any], options: ChangeOptions
 ) -> None:
-    """Send the patch to each group, and wait until it is rolled out there. ``timeout`` applies to each group."""
+    """Send the patch to each group, and wait until it is rolled out there. The timeout applies to each group."""
     async with invocation.session() as session:
-        clusters = sorted(await selection.require(session), key=_place)
-        unchanged = [_key(cluster) for cluster in clusters]
-        try:
-            for _, members in groupby(clusters, _place):
-                group = [_key(cluster) for cluster in members]
-                for key in group:
-                    await change_one(session.in_namespace(key.namespace), key.name, patch, options)
-                    unchanged.remove(key)
-                if not options.dry_run:
-                    names = [str(key) for key in group]
-                    await wait(invocation, ClusterSelection(names), WaitOptions(timeout, patch=patch))
-        finally:
-            if unchanged:
-                output.note(f"not changed: {', '.join(map(str, unchanged))}", style="yellow")
-
-
-def _place(cluster: Object) -> RolloutPlace:
-    return rollout_place(cluster["metadata"].get("labels"))
-
-
-def _key(cluster: Object) -> Key:
-    return Key(cluster["metadata"]["namespace"], cluster["metadata"]["name"])
+        groups = rollout_groups(await selection.require(session))
+        unchanged = [key for group in groups for key in group]
+        with output.results(options.form, as_array=True) as results:
+            for key in unchanged:
+                record(results, ObjectChange(*key, Outcome.SKIPPED, dry_run=options.dry_run))
+            try:
+                for group in groups:
+                    changes = []
+                    for key in group:
+                        with output.about_cluster(*key):
+                            place = session.in_namespace(key.namespace)
+                            changes.append(await change_one(place, key.name, patch, options, results))
+                        unchanged.remove(key)
+                    await await_changes(invocation, changes, options.timeout, results)
+            finally:
+                if unchanged:
+                    output.note(f"not changed: {', '.join(map(str, unchanged))}", style="yellow")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Any
+from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
@@ -12,19 +12,28 @@ from pgherd.cli.arguments import (
     Everywhere,
     Labels,
     Name,
+    NameOrMany,
     Names,
     Output,
     Timeout,
     Wait,
     Yes,
     invocation_of,
+    one_or_many,
     selection_of,
 )
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 from pgherd.cli.results import prints
 
+if TYPE_CHECKING:
+    from pgherd.cli.changes.set_fields import ChangeOptions
+    from pgherd.cli.selection import ClusterSelection
 
+CHANGE = "results.changes:ObjectChange"
+
+
+@prints("results.changes:Creation")
 def create(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
@@ -45,6 +54,9 @@ def create(  # noqa: PLR0913 - the parameters of a command are its options
     ] = "",
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Ask nothing, and use the defaults.")] = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only print the manifest. Works offline.")] = False,
+    wait: Wait = False,
+    timeout: Timeout = TIMEOUT,
+    output: Output = Format.TABLE,
 ) -> None:
     """Create a cluster with the recommended settings, or print its manifest."""
     from pgherd.cli.changes import create as create_
@@ -57,11 +69,12 @@ def create(  # noqa: PLR0913 - the parameters of a command are its options
     options = {"extensions": extension_names(extensions), "locale": locale, "password_secret": password_secret}
     choices = create_.choose({**asked, **others, **options}, may_ask=not yes)
     if dry_run:
-        create_.show(name, invocation.namespace or "", choices)
+        create_.preview(name, invocation.namespace or "", choices, output)
     else:
-        run(create_.create(invocation, name, choices, yes=yes))
+        run(create_.create(invocation, name, choices, _options(yes, dry_run, wait, timeout, output)))
 
 
+@prints(CHANGE, f"{CHANGE}[]")
 def set_fields(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
@@ -75,6 +88,7 @@ def set_fields(  # noqa: PLR0913 - the parameters of a command are its options
     dry_run: DryRun = False,
     wait: Wait = False,
     timeout: Timeout = TIMEOUT,
+    output: Output = Format.TABLE,
 ) -> None:
     """Change fields of a cluster: pgherd set NAME postgresql.parameters.work_mem=64MB.
 
@@ -82,20 +96,16 @@ def set_fields(  # noqa: PLR0913 - the parameters of a command are its options
     """
     from pgherd.client.manifests.assignments import patch_of
 
+    options = _options(yes, dry_run, wait, timeout, output)
     if labels or everywhere:
-        from pgherd.cli.changes import set_fleet
-        from pgherd.cli.changes.set_fields import ChangeOptions
-
-        selection, patch = selection_of(None, everywhere, labels), patch_of([name, *(assignments or ())])
-        run(set_fleet.change(invocation_of(context), selection, patch, ChangeOptions(yes, dry_run), timeout))
-        return
-    if not assignments:
+        _change(context, selection_of(None, everywhere, labels), patch_of([name, *(assignments or ())]), options)
+    elif assignments:
+        _change(context, selection_of([name], everywhere=False), patch_of(assignments), options)
+    else:
         raise typer.BadParameter("give a name and at least one FIELD=VALUE")
-    change(context, name, patch_of(assignments), yes=yes, dry_run=dry_run)
-    if wait and not dry_run:
-        _await_patch(context, name, patch_of(assignments), timeout)
 
 
+@prints(CHANGE)
 def scale(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
@@ -104,44 +114,43 @@ def scale(  # noqa: PLR0913 - the parameters of a command are its options
     dry_run: DryRun = False,
     wait: Wait = False,
     timeout: Timeout = TIMEOUT,
+    output: Output = Format.TABLE,
 ) -> None:
     """Change the number of members."""
     patch = {"spec": {"numberOfInstances": members}}
-    change(context, name, patch, yes=yes, dry_run=dry_run)
-    if wait and not dry_run:
-        _await_patch(context, name, patch, timeout)
+    _change(context, selection_of([name], everywhere=False), patch, _options(yes, dry_run, wait, timeout, output))
 
 
-def hibernate(
+@prints(CHANGE, f"{CHANGE}[]")
+def hibernate(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
-    name: Name,
+    name: NameOrMany = "",
+    labels: Labels = None,
+    everywhere: Everywhere = False,
     yes: Yes = False,
     dry_run: DryRun = False,
     wait: Wait = False,
     timeout: Timeout = TIMEOUT,
+    output: Output = Format.TABLE,
 ) -> None:
     """Stop all pods of a cluster. Volumes, Secrets and the archive are kept."""
-    from pgherd.cli.changes import set_fields as set_fields_
-
-    run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=True))
-    if wait and not dry_run:
-        _await_patch(context, name, {"spec": {"hibernated": True}}, timeout)
+    _sleep(context, one_or_many(name, everywhere, labels), _options(yes, dry_run, wait, timeout, output), asleep=True)
 
 
-def wake(
+@prints(CHANGE, f"{CHANGE}[]")
+def wake(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
-    name: Name,
+    name: NameOrMany = "",
+    labels: Labels = None,
+    everywhere: Everywhere = False,
     yes: Yes = False,
     dry_run: DryRun = False,
     wait: Wait = False,
     timeout: Timeout = TIMEOUT,
+    output: Output = Format.TABLE,
 ) -> None:
     """Start a hibernated cluster."""
-    from pgherd.cli.changes import set_fields as set_fields_
-
-    run(set_fields_.sleep(invocation_of(context), name, set_fields_.ChangeOptions(yes, dry_run), asleep=False))
-    if wait and not dry_run:
-        wait_for(context, [name], timeout=timeout)
+    _sleep(context, one_or_many(name, everywhere, labels), _options(yes, dry_run, wait, timeout, output), asleep=False)
 
 
 @prints("views.rollouts:Rollout[]")
@@ -163,21 +172,30 @@ def wait_for(
     run(wait.wait(invocation_of(context), selection, wait.WaitOptions(timeout, output)))
 
 
-def _await_patch(context: typer.Context, name: str, patch: dict[str, Any], timeout: int) -> None:
-    from pgherd.cli.changes import wait
+def _options(yes: bool, dry_run: bool, wait: bool, timeout: int, form: Format) -> ChangeOptions:
+    from pgherd.cli.changes.set_fields import ChangeOptions
 
-    run(
-        wait.wait(
-            invocation_of(context), selection_of([name], everywhere=False), wait.WaitOptions(timeout, patch=patch)
-        )
-    )
+    return ChangeOptions(yes, dry_run, wait, timeout, form)
 
 
-def change(context: typer.Context, name: str, patch: dict[str, Any], *, yes: bool, dry_run: bool) -> None:
+def _change(context: typer.Context, clusters: ClusterSelection, patch: dict[str, Any], options: ChangeOptions) -> None:
     """Preview a merge patch, ask for confirmation, and send it."""
     from pgherd.cli.changes import set_fields as set_fields_
+    from pgherd.cli.changes import set_fleet
 
-    run(set_fields_.change(invocation_of(context), name, patch, set_fields_.ChangeOptions(yes, dry_run)))
+    if clusters.names:
+        run(set_fields_.change(invocation_of(context), clusters.names[0], patch, options))
+    else:
+        run(set_fleet.change(invocation_of(context), clusters, patch, options))
+
+
+def _sleep(context: typer.Context, clusters: ClusterSelection, options: ChangeOptions, *, asleep: bool) -> None:
+    from pgherd.cli.changes import set_fields as set_fields_
+
+    if clusters.names:
+        run(set_fields_.sleep(invocation_of(context), clusters.names[0], options, asleep=asleep))
+    else:
+        _change(context, clusters, set_fields_.hibernation(asleep=asleep), options)
 
 
 def add_to(app: typer.Typer) -> None:

@@ -26,7 +26,6 @@ from pgherd.cli.arguments import (
     only_cluster,
     selection_of,
 )
-from pgherd.cli.commands.changes import wait_for
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 from pgherd.cli.results import prints
@@ -68,6 +67,7 @@ def status(
     run(status_.show(invocation_of(context), one_or_many(name, everywhere, labels), output))
 
 
+@prints("results.changes:ObjectChange[]")
 def apply(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     files: Annotated[
@@ -82,30 +82,30 @@ def apply(  # noqa: PLR0913 - the parameters of a command are its options
     now: Now = False,
     wait: Wait = False,
     timeout: Timeout = TIMEOUT,
+    output: Output = Format.TABLE,
 ) -> None:
     """Validate, preview and apply manifests."""
     from pgherd.cli.changes import apply as apply_
 
-    options = apply_.ApplyOptions(force_conflicts, dry_run, anyway, yes, now)
-    applied = run(apply_.apply(invocation_of(context), files, options))
-    if wait and applied and not dry_run:
-        wait_for(context, applied, timeout=timeout)
+    options = apply_.ApplyOptions(force_conflicts, dry_run, anyway, yes, now, wait, timeout, output)
+    run(apply_.apply(invocation_of(context), files, options))
 
 
-def run_now(
+@prints("results.changes:ObjectChange")
+def run_now(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
     yes: Yes = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Preview the steps and change nothing.")] = False,
     wait: Wait = False,
     timeout: Timeout = TIMEOUT,
+    output: Output = Format.TABLE,
 ) -> None:
     """Run pending changes now, without waiting for a maintenance window or for approval."""
     from pgherd.cli.changes import now as now_
+    from pgherd.cli.changes.set_fields import ChangeOptions
 
-    run(now_.run_pending(invocation_of(context), name, yes=yes, dry_run=dry_run))
-    if wait and not dry_run:
-        wait_for(context, [name], timeout=timeout)
+    run(now_.run_pending(invocation_of(context), name, ChangeOptions(yes, dry_run, wait, timeout, output)))
 
 
 def delete(

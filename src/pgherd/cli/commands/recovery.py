@@ -7,9 +7,18 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli.arguments import THE_ONLY_ONE, Name, OptionalName, Output, Yes, invocation_of
+from pgherd.cli.arguments import (
+    THE_ONLY_ONE,
+    Name,
+    OpenTimeout,
+    OptionalName,
+    Output,
+    Yes,
+    invocation_of,
+)
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
+from pgherd.cli.results import prints
 
 Backup = Annotated[str, typer.Option(help="With --at: start from this backup instead of the newest sound one.")]
 At = Annotated[
@@ -21,6 +30,7 @@ At = Annotated[
 ]
 
 
+@prints("results.copies:ClusterCopy", "results.operations:OperationResult")
 def restore(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
@@ -46,6 +56,8 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help="Print the new manifest, or check an in-place restore.")
     ] = False,
+    timeout: OpenTimeout = None,
+    output: Output = Format.TABLE,
 ) -> None:
     """Restore a point in time or a logical backup, into a new cluster by default."""
     if sum(map(bool, (at, dump, back, keep))) != 1 or (in_place and not at):
@@ -54,15 +66,16 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
         raise typer.BadParameter("--backup needs --at")
     if diverged and not keep:
         raise typer.BadParameter("--diverged needs --confirm")
+    from pgherd.cli.actions import operations
+
+    action = "Revert" if back else "Confirm" if keep else "Restore"
+    request = operations.OperationRequest(action, yes=yes, dry_run=dry_run, form=output, timeout=timeout)
     if back:
         from pgherd.cli.actions import upgrade
 
-        run(upgrade.roll_back(invocation_of(context), name, yes=yes, dry_run=dry_run))
+        run(upgrade.roll_back(invocation_of(context), name, request))
         return
     if keep:
-        from pgherd.cli.actions import operations
-
-        request = operations.OperationRequest("Confirm", yes=yes, dry_run=dry_run)
         if diverged:
             loss = f"The commits in {diverged} are deleted for good. The data that the cluster serves stays."
             request = replace(request, preconditions={"diverged": diverged}, consequence=loss)
@@ -71,12 +84,12 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     if in_place:
         from pgherd.cli.recovery import restore_in_place
 
-        run(restore_in_place.restore(invocation_of(context), name, at, yes=yes, dry_run=dry_run, backup=backup))
+        run(restore_in_place.restore(invocation_of(context), name, at, request, backup))
         return
     if dump:
         from pgherd.cli.recovery import restore_from_dump
 
-        options = restore_from_dump.DumpRestore(dump, new, yes, dry_run)
+        options = restore_from_dump.DumpRestore(dump, new, yes, dry_run, output, timeout)
         run(restore_from_dump.restore(invocation_of(context), name, options))
         return
     from pgherd.cli.recovery import restore as restore_
@@ -84,6 +97,7 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     run(restore_.restore(invocation_of(context), name, restore_.Restore(at, new, wait, yes, dry_run, backup)))
 
 
+@prints("results.copies:ClusterCopy")
 def clone(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
@@ -102,6 +116,8 @@ def clone(  # noqa: PLR0913 - the parameters of a command are its options
         bool, typer.Option("--dry-run", help="Print the cost and the manifest; create nothing.")
     ] = False,
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Accepted for scripts. This command never prompts.")] = False,
+    timeout: OpenTimeout = None,
+    output: Output = Format.TABLE,
 ) -> None:
     """Create a temporary clone of a cluster at a point in time. It is read-only by default.
 
@@ -112,10 +128,11 @@ def clone(  # noqa: PLR0913 - the parameters of a command are its options
     writable = writable or refresh
     if dry_run and not at and not writable:
         raise typer.BadParameter("--dry-run needs --at; extending a clone has no preview")
-    options = clone_.CloneOptions(at, ttl, new, wait, dry_run, writable, backup, refresh)
+    options = clone_.CloneOptions(at, ttl, new, wait, dry_run, writable, backup, refresh, output, timeout)
     run(clone_.clone(invocation_of(context), name, options))
 
 
+@prints("results.copies:Recovery")
 def recover(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
@@ -126,6 +143,7 @@ def recover(  # noqa: PLR0913 - the parameters of a command are its options
     source: Annotated[str, typer.Option("--from", help="Clone to copy from. Default: NAME-look.")] = "",
     yes: Yes = False,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what would be copied and change nothing.")] = False,
+    output: Output = Format.TABLE,
 ) -> None:
     """Copy a table or database from a temporary clone back into the cluster.
 
@@ -135,7 +153,7 @@ def recover(  # noqa: PLR0913 - the parameters of a command are its options
 
     if not (table or database):
         raise typer.BadParameter("name a table with --table, or a whole database with --dbname")
-    options = recover_.RecoverOptions(table, database, source, yes, dry_run)
+    options = recover_.RecoverOptions(table, database, source, yes, dry_run, output)
     run(recover_.recover(invocation_of(context), name, options))
 
 

@@ -9,8 +9,10 @@ from typing import Annotated, Any, NamedTuple
 
 import typer
 
-from pgherd.cli.arguments import Name, Yes, invocation_of
+from pgherd.cli.arguments import Name, OpenTimeout, Output, Yes, invocation_of
 from pgherd.cli.invocation import run
+from pgherd.cli.output import Format
+from pgherd.cli.results import prints
 from pgherd.client.transfers.section import Edit
 
 URL = "postgresql://USER@HOST:PORT/DATABASE. The password comes from $PGPASSWORD or a prompt."
@@ -91,6 +93,8 @@ def _parameters(url: object) -> Iterator[tuple[str, Any, object]]:
     for mode, text in MODES.items():
         yield mode, Annotated[bool, typer.Option(f"--{mode}", help=text)], False
     yield "yes", Yes, False
+    yield "timeout", OpenTimeout, None
+    yield "output", Output, Format.TABLE
     for one in SETTINGS:
         kind, default = (list[str] | None, None) if one.kind is list else (bool, False)
         option = typer.Option(f"--no-{one.flag}", help=one.opposite, rich_help_panel="Withdraw an option")
@@ -116,6 +120,7 @@ def edit_of(given: Mapping[str, Any]) -> Edit:
 
 
 def _command(direction: str, url: object) -> Callable[..., None]:
+    @prints("results.transfers:TransferStatus")
     def command(**given: Any) -> None:
         from pgherd.cli.transfer.command import transfer
         from pgherd.cli.transfer.options import TransferOptions
@@ -125,7 +130,9 @@ def _command(direction: str, url: object) -> Callable[..., None]:
             raise typer.BadParameter(f"--{chosen[0]} conflicts with --{chosen[1]}. Pass only one")
         labelled, released = (tuple(given[key] or ()) for key in (APP_SECRETS, f"no_{APP_SECRETS}"))
         mode, edit = "".join(chosen), edit_of(given)
-        options = TransferOptions(direction, mode, given["url"], edit, labelled, released, given["yes"])
+        options = TransferOptions(
+            direction, mode, given["url"], edit, labelled, released, given["yes"], given["output"], given["timeout"]
+        )
         run(transfer(invocation_of(given["context"]), given["name"], options))
 
     listed = [

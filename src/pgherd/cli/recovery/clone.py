@@ -6,7 +6,7 @@ The operator creates the clone and deletes it when it expires, so the command ca
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
@@ -18,13 +18,13 @@ from pgherd.cli import output
 from pgherd.cli.delete import await_end
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
-from pgherd.cli.polling import is_ready, on_interrupt, report_until, until
+from pgherd.cli.polling import is_ready, on_interrupt, report_until, time_limit, until
 from pgherd.cli.psql import primary
 from pgherd.cli.recovery.restore import announce_copy, report_copy
 from pgherd.client.manifests.apply import as_new, change, send
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.queries import rows
-from pgherd.client.recovery.expiry import describe_clone, require_temporary
+from pgherd.client.recovery.expiry import describe_clone, require_temporary, temporary_clone
 from pgherd.client.recovery.inherited import inherit
 from pgherd.client.recovery.newest_wal import resolve_time
 from pgherd.client.recovery.restore import archive_to_restore, with_archived_version, with_backup
@@ -43,6 +43,7 @@ from pgherd.client.recovery.temporary_clone import (
     writable,
 )
 from pgherd.client.recovery.timestamps import RecoveryTime, read_recovery_time
+from pgherd.client.results.copies import ClusterCopy
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members, readable
 from pgherd.client.views.overview import find
@@ -72,6 +73,8 @@ class CloneOptions:
     is_writable: bool = False
     backup: str = ""
     refresh: bool = False
+    form: Format = Format.TABLE
+    timeout: float | None = None
 
 
 @dataclass(frozen=True)
@@ -97,7 +100,8 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
     async with invocation.session() as session:
         present = await session.kube.find(POSTGRESQLS.whole().at(session.namespace, new))
         if not options.at and not options.is_writable:
-            await _extend(session, name, new, present, until)
+            extended = await _extend(session, name, new, present, until)
+            output.result(_result(name, extended, is_ready=await is_ready(session, new)), options.form)
             return
         timestamp = read_recovery_time(options.at) if options.at else None
         if present is not None and options.refresh:
@@ -109,16 +113,37 @@ async def clone(invocation: Invocation, name: str, options: CloneOptions) -> Non
         manifest = await plan_clone(session, name, planned)
         announce_copy(manifest)
         if options.dry_run:
-            output.data(manifest, Format.YAML)
+            output.manifest(manifest)
+            output.result(replace(_result(name, manifest), dry_run=True, manifest=manifest), options.form)
             return
-        if present is not None:
-            with on_interrupt(f"the refresh of {new} is incomplete. To finish it, run this command again"):
-                await remove_for_refresh(session, present)
+        await _create(session, name, manifest, present, options)
+
+
+async def _create(
+    session: Session, source: str, manifest: Object, present: Object | None, options: CloneOptions
+) -> None:
+    """Create the clone in place of the ``present`` one. The timeout begins after that, or no clone would be left."""
+    new = manifest["metadata"]["name"]
+    if present is not None:
+        with on_interrupt(f"the refresh of {new} is incomplete. To finish it, run this command again"):
+            await remove_for_refresh(session, present)
+    if options.wait:
+        output.note(f"the restore continues if you interrupt this command; details: pgherd logs {new} --follow")
+    await send(session.kube, as_new(manifest))
+    with output.results(options.form) as results:
+        results.record(new, _result(source, manifest))
         if options.wait:
-            output.note(f"the restore continues if you interrupt this command; details: pgherd logs {new} --follow")
-        await create_clone(session, manifest, wait=options.wait)
+            async with time_limit(options.timeout):
+                await _await_connections(session, manifest)
         await report_copy(session, new)
-        _guide(name, await find(session, new))
+        created = await find(session, new)
+        _guide(source, created)
+        results.record(new, _result(source, created, is_ready=options.wait))
+
+
+def _result(source: str, clone: Object, *, is_ready: bool = False) -> ClusterCopy:
+    metadata = clone["metadata"]
+    return ClusterCopy(metadata["namespace"], metadata["name"], source, is_ready, temporary_clone(clone))
 
 
 async def plan_clone(session: Session, name: str, new: NewClone) -> Object:
@@ -146,12 +171,15 @@ async def plan_clone(session: Session, name: str, new: NewClone) -> Object:
     return manifest
 
 
-async def create_clone(session: Session, manifest: Object, *, wait: bool = True) -> None:
+async def create_clone(session: Session, manifest: Object) -> None:
     """Create the clone, and wait until it accepts connections."""
-    new = manifest["metadata"]["name"]
     await send(session.kube, as_new(manifest))
-    if wait:
-        await report_until(session, new, partial(_is_open, session, new, is_writable(manifest)))
+    await _await_connections(session, manifest)
+
+
+async def _await_connections(session: Session, manifest: Object) -> None:
+    new = manifest["metadata"]["name"]
+    await report_until(session, new, partial(_is_open, session, new, is_writable(manifest)))
 
 
 def _name_is_taken(session: Session, source: str, present: Object) -> PgherdError:
@@ -174,14 +202,16 @@ def _parse_ttl(text: str) -> timedelta:
     return length
 
 
-async def _extend(session: Session, name: str, new: str, present: Object | None, until: datetime) -> None:
+async def _extend(session: Session, name: str, new: str, present: Object | None, until: datetime) -> Object:
     if present is None:
         raise PgherdError(f"postgresql {session.namespace}/{new} does not exist. To create it, pass a time with --at")
     require_temporary(present)
     annotations = expiry_annotations(until, is_ready=CLONE_LIFETIME not in present["metadata"]["annotations"])
     patch = {"metadata": {"annotations": annotations}}
     await change(session.kube, POSTGRESQLS.at(session.namespace, new), patch, present)
-    _guide(name, await find(session, new))
+    extended = await find(session, new)
+    _guide(name, extended)
+    return extended
 
 
 def _preview(manifest: Object, needed: RestoreCost | None) -> None:

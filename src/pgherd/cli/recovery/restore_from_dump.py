@@ -24,13 +24,14 @@ from pgherd.api.quantity import parse
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import Format
-from pgherd.cli.polling import is_ready, on_interrupt, report_until
+from pgherd.cli.polling import is_ready, on_interrupt, report_until, time_limit
 from pgherd.client.manifests.apply import as_new, send
 from pgherd.client.recovery.archive import archive_location
 from pgherd.client.recovery.copies import what_is_off
 from pgherd.client.recovery.inherited import inherit
 from pgherd.client.recovery.restore import beside
 from pgherd.client.recovery.spilo_copy import for_its_image
+from pgherd.client.results.copies import ClusterCopy
 from pgherd.client.session import Session
 from pgherd.client.views.overview import find
 from pgherd.desired.labels import LOGICAL_BACKUP
@@ -60,6 +61,8 @@ class DumpRestore:
     name: str = ""
     yes: bool = False
     dry_run: bool = False
+    form: Format = Format.TABLE
+    timeout: float | None = None
 
 
 async def restore(invocation: Invocation, name: str, options: DumpRestore) -> None:
@@ -76,7 +79,8 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
         manifest = await for_its_image(session, manifest, name)
         manifest["spec"]["volume"] = await _grown_volume(session, source)
         if options.dry_run:
-            output.data(manifest, Format.YAML)
+            output.manifest(manifest)
+            output.result(ClusterCopy(session.namespace, new, name, dry_run=True, manifest=manifest), options.form)
             return
         if new == name or await session.kube.find(POSTGRESQLS.at(session.namespace, new)) is not None:
             raise PgherdError(f"postgresql {session.namespace}/{new} exists. To fix: choose another name with --as")
@@ -85,16 +89,25 @@ async def restore(invocation: Invocation, name: str, options: DumpRestore) -> No
         confirm(f"Create {session.namespace}/{new} with the {options.dump} logical backup of {name}?", yes=options.yes)
         await send(session.kube, as_new(manifest))
         output.say(f"postgresql {session.namespace}/{new} is being created")
-        with on_interrupt(f"{new} stays empty: the dump was not restored. To fix: pgherd delete {new}", BaseException):
-            await report_until(session, new, partial(is_ready, session, new))
-            statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, new))
-            restoring = restoring_job(job, new, _password(statefulset), options.dump)
-            await session.kube.create(JOBS, restoring)
-        title = f"Job {restoring['metadata']['name']}"
-        output.say(f"{title} restores the dump")
-        with on_interrupt(f"{title} continues without this command"):
-            await _follow(session, restoring, new)
+        with output.results(options.form) as results:
+            results.record(new, ClusterCopy(session.namespace, new, name))
+            async with time_limit(options.timeout):
+                await _fill(session, new, job, options.dump)
+            results.record(new, ClusterCopy(session.namespace, new, name, is_ready=True))
     output.say(f"the dump is restored; to connect: pgherd psql {new}")
+
+
+async def _fill(session: Session, new: str, job: Mapping[str, Any], dump: str) -> None:
+    """Wait for the new cluster, and restore the dump with a copy of the backup's ``job``."""
+    with on_interrupt(f"{new} stays empty: the dump was not restored. To fix: pgherd delete {new}", BaseException):
+        await report_until(session, new, partial(is_ready, session, new))
+        statefulset = await session.kube.get(STATEFUL_SETS.whole().at(session.namespace, new))
+        restoring = restoring_job(job, new, _password(statefulset), dump)
+        await session.kube.create(JOBS, restoring)
+    title = f"Job {restoring['metadata']['name']}"
+    output.say(f"{title} restores the dump")
+    with on_interrupt(f"{title} continues without this command"):
+        await _follow(session, restoring, new)
 
 
 async def _grown_volume(session: Session, source: Mapping[str, Any]) -> dict[str, Any]:

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import datetime
 
 from pgherd.cli import output
-from pgherd.cli.actions.operations import perform
+from pgherd.cli.actions.operations import OperationRequest, perform
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operator_delay import reporting_delays
+from pgherd.cli.polling import time_limit
 from pgherd.cli.recovery.restore import startable
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.recovery.expiry import local_time
 from pgherd.client.recovery.in_place import in_place_notes, restorable_in_place, restore_arguments
 from pgherd.client.recovery.timestamps import read_recovery_time
+from pgherd.client.results.operations import OperationResult
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
@@ -23,31 +26,36 @@ STARTS_WITHIN, PAUSE = 60.0, 1.0
 """Timeout and polling interval, in seconds, for members to start after bad parameters are removed."""
 
 
-async def restore(invocation: Invocation, name: str, at: str, *, yes: bool, dry_run: bool, backup: str = "") -> None:
+async def restore(invocation: Invocation, name: str, at: str, request: OperationRequest, backup: str = "") -> None:
     """Check the restore, ask for confirmation, and follow it. Raises PgherdError if it is not possible."""
     timestamp = read_recovery_time(at)
-    async with invocation.session() as session:
-        source = await find(session, name, for_backups=True)
-        timestamp = await restorable_in_place(session, name, timestamp)
-        when = local_time(timestamp) if isinstance(timestamp, datetime) else "the end of the archive"
-        arguments = restore_arguments(timestamp, backup)
-        await perform(session, name, "Restore", {**arguments, "check": "true"})
-        _, left_out = await startable(session, source)
-        for note in in_place_notes(name, when):
-            output.note(note)
-        edit = ManifestEdit(session, source, {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}})
-        if left_out:
-            edit.announce(output.warn)
-        if dry_run:
-            return
-        question = f"Restore {session.namespace}/{name} on {session.server} to {when}?"
-        has_primary = await _has_primary(session, name)
-        meanwhile = f"Clients can work until the restored data is ready. {PAUSE_IMPACT}" if has_primary else ""
-        confirm(f"{question} {meanwhile}".strip(), yes=yes)
-        if left_out:
-            await edit.send()
-            await _wait_for_primary(edit)
-        await perform(session, name, "Restore", arguments)
+    with output.results(request.form) as results:
+        async with invocation.session() as session:
+            source = await find(session, name, for_backups=True)
+            timestamp = await restorable_in_place(session, name, timestamp)
+            when = local_time(timestamp) if isinstance(timestamp, datetime) else "the end of the archive"
+            arguments = restore_arguments(timestamp, backup)
+            async with time_limit(request.timeout):
+                checked = await perform(session, name, "Restore", {**arguments, "check": "true"})
+            _, left_out = await startable(session, source)
+            for note in in_place_notes(name, when):
+                output.note(note)
+            edit = ManifestEdit(session, source, {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}})
+            if left_out:
+                edit.announce(output.warn)
+            if request.dry_run:
+                results.record(name, replace(OperationResult.of(session.namespace, checked), dry_run=True))
+                return
+            question = f"Restore {session.namespace}/{name} on {session.server} to {when}?"
+            has_primary = await _has_primary(session, name)
+            meanwhile = f"Clients can work until the restored data is ready. {PAUSE_IMPACT}" if has_primary else ""
+            confirm(f"{question} {meanwhile}".strip(), yes=request.yes)
+            if left_out:
+                await edit.send()
+            async with time_limit(request.timeout):
+                if left_out:
+                    await _wait_for_primary(edit)
+                await perform(session, name, "Restore", arguments, results)
 
 
 async def _wait_for_primary(edit: ManifestEdit) -> None:

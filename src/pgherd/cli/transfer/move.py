@@ -9,7 +9,7 @@ from pgherd.api.types import ROLE_NAME
 from pgherd.cli import output
 from pgherd.cli.invocation import confirm
 from pgherd.cli.operator_delay import reporting_delays
-from pgherd.cli.polling import on_interrupt, until
+from pgherd.cli.polling import on_interrupt, time_limit, until
 from pgherd.cli.transfer import differences, queries, stored_url
 from pgherd.cli.transfer.options import TransferOptions
 from pgherd.client.manifests.edit import ManifestEdit
@@ -154,7 +154,7 @@ class Move:
     async def _waiting(self, advice: str = "") -> AsyncIterator[None]:
         state = self._state
         try:
-            async with reporting_delays(self._session, state.name):
+            async with time_limit(self._options.timeout), reporting_delays(self._session, state.name):
                 with on_interrupt(
                     f"the {state.direction} continues without this command; {state.command} shows it{advice}"
                 ):

@@ -6,7 +6,6 @@ import asyncio
 import math
 import secrets
 import shlex
-import sys
 from collections.abc import Mapping
 from functools import partial
 from typing import Any
@@ -17,7 +16,7 @@ import msgspec
 from pgherd.api.types import POSTGRES_VERSIONS, PREVIEW_VERSIONS
 from pgherd.cli import output
 from pgherd.cli.invocation import confirm
-from pgherd.cli.polling import is_ready, on_interrupt, report_until
+from pgherd.cli.polling import is_ready, on_interrupt, report_until, time_limit
 from pgherd.cli.transfer import differences
 from pgherd.cli.transfer.options import TransferOptions, require_no_obstacles
 from pgherd.client.manifests.apply import as_new, send
@@ -90,7 +89,7 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
         example = dump(_manifest(name, STABLE[-1], 8 * GIB, {}))
         raise PgherdError(f"{error}. To fix: {fix}, and repeat this command:\n{example}") from None
     if is_standby:
-        sys.stdout.write(await _standby_steps(session, name, options.url, source))
+        output.block(await _standby_steps(session, name, options.url, source))
         return None
     moved = source.result.databases
     obstacles, notes, _ = applications.review(apps if moved else (), route(moved), name, source.result.staying)
@@ -100,7 +99,7 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     manifest = _for_import(name, source, way_back=_may_go_back(options))
     await _require_valid(session, manifest)
     output.say(f"{name} does not exist, so the import creates it:")
-    sys.stdout.write(dump(manifest))
+    output.block(dump(manifest))
     if options.mode == "check":
         differences.print_all(source.result.differences or (), request.accepted, "add {} to the command")
         output.say("no obstacles at the source; its extensions and locales are checked when the cluster exists")
@@ -108,8 +107,9 @@ async def create(session: Session, name: str, options: TransferOptions, url: Sec
     question = f"Create {session.namespace}/{name} on {session.server}, and start the import?"
     confirm(f"{question} The source keeps taking writes.", yes=options.yes)
     await send(session.kube, as_new({**manifest, "metadata": {"name": name, "namespace": session.namespace}}))
-    with on_interrupt(f"{name} starts without this command; repeat the command to start the import"):
-        await report_until(session, name, partial(is_ready, session, name))
+    async with time_limit(options.timeout):
+        with on_interrupt(f"{name} starts without this command; repeat the command to start the import"):
+            await report_until(session, name, partial(is_ready, session, name))
     return [*source.result.notes, *notes]
 
 

@@ -32,6 +32,16 @@ class TransferOptions:
     app_secrets: tuple[str, ...]
     released_secrets: tuple[str, ...]
     yes: bool
+    form: output.Format = output.Format.TABLE
+    timeout: float | None = None
+
+
+class Obstructed(PgherdError):
+    """A check has found ``obstacles``."""
+
+    def __init__(self, subject: str, obstacles: Sequence[str]) -> None:
+        super().__init__(f"{subject} is not possible yet:" + "".join(f"\n  {obstacle}" for obstacle in obstacles))
+        self.obstacles = tuple(obstacles)
 
 
 def with_password(url: str) -> Secret:
@@ -59,9 +69,8 @@ def with_password(url: str) -> Secret:
 
 
 def require_no_obstacles(name: str, options: TransferOptions, obstacles: Sequence[str], notes: Sequence[str]) -> None:
-    """Print the notes. Raises PgherdError if there are obstacles."""
+    """Print the notes. Raises Obstructed if there are obstacles."""
     for note in notes:
         output.say(note)
     if obstacles:
-        listed = "".join(f"\n  {obstacle}" for obstacle in obstacles)
-        raise PgherdError(f"the {options.direction} of {name} is not possible yet:{listed}")
+        raise Obstructed(f"the {options.direction} of {name}", obstacles)

@@ -26,7 +26,7 @@ from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret import Secret
 from pgherd.kube.resources import PODS
 from pgjobs import CHECK_TRANSFER, COMPARE_TRANSFER
-from pgjobs.transfer import CheckResult, CompareResult, Stage, TransferRequest
+from pgjobs.transfer import CheckResult, ComparedTable, CompareResult, Stage, TransferRequest
 
 CHECKED_WITHIN = 600.0
 """Seconds. It is fixed, because the check grows with the schema and not with the rows."""
@@ -78,14 +78,18 @@ async def has_unknown_database(session: Session, state: State) -> bool:
     return False
 
 
-async def compare(session: Session, state: State) -> None:
-    """Print the result for each table. Raises PgherdError if one differs."""
+async def compare(session: Session, state: State) -> list[ComparedTable]:
+    """Print and return the result for each table."""
     arguments = arguments_of(state.request, session.namespace, state.name, await stored_url.read(session, state), ())
     answer = await _submit(session, state, COMPARE_TRANSFER, arguments, COMPARED_WITHIN)
     found = msgspec.convert(answer, CompareResult).tables
     results = [one.difference or ("too busy to compare" if one.rows is None else "equal") for one in found]
     rows = [(one.database, one.table, one.rows, said) for one, said in zip(found, results, strict=True)]
     output.table(("DATABASE", "TABLE", "ROWS", "RESULT"), rows)
+    return found
+
+
+def require_equal(found: Sequence[ComparedTable]) -> None:
     if differing := sum(bool(one.difference) for one in found):
         raise PgherdError(f"tables that differ: {differing}. Before the switch, they are copied again")
 

@@ -11,6 +11,7 @@ import typer
 import yaml
 
 from pgherd.cli.changes.create import choose, create, show
+from pgherd.cli.changes.set_fields import ChangeOptions
 from pgherd.client.manifests.apply import send
 from pgherd.client.manifests.assignments import patch_of
 from pgherd.client.manifests.line_numbers import Document
@@ -119,11 +120,11 @@ def test_a_wrong_amount_is_asked_again(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.system
 async def test_it_creates_once_and_its_output_can_be_edited(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
-    await create(server.invocation, "acid-shop", Choices(), yes=True)
+    await create(server.invocation, "acid-shop", Choices(), ChangeOptions(yes=True))
     printed = capsys.readouterr()
     assert "pgherd connect acid-shop -U shop_owner_user -d shop" in printed.err
     saved = yaml.safe_load(printed.out)
     with pytest.raises(PgherdError, match="exists already"):
-        await create(server.invocation, "acid-shop", Choices(members=1), yes=True)
+        await create(server.invocation, "acid-shop", Choices(members=1), ChangeOptions(yes=True))
     edited = merged(saved, {"spec": {"numberOfInstances": 4, "spreadMembers": None}})
     assert (await send(server.kube, edited))["spec"] == edited["spec"]

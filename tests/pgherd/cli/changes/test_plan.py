@@ -15,6 +15,7 @@ from pgherd.cli.changes.apply import ApplyOptions, apply
 from pgherd.cli.changes.now import run_pending
 from pgherd.cli.changes.plan import PlanOptions, show
 from pgherd.cli.changes.plan_files import preview
+from pgherd.cli.changes.set_fields import ChangeOptions
 from pgherd.cli.output import Format
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
@@ -94,10 +95,10 @@ async def test_a_change_to_an_existing_object_is_shown_field_by_field(
 
 async def test_now_is_recorded_on_the_cluster_with_its_expiry(server: Server) -> None:
     await make_cluster(server)
-    await run_pending(server.invocation, NAME, yes=True, dry_run=True)
+    await run_pending(server.invocation, NAME, ChangeOptions(yes=True, dry_run=True))
     before = await server.kube.get(POSTGRESQLS.at("default", NAME))
     assert MAINTENANCE_UNTIL not in before.metadata.annotations
-    await run_pending(server.invocation, NAME, yes=True, dry_run=False)
+    await run_pending(server.invocation, NAME, ChangeOptions(yes=True))
     after = await server.kube.get(POSTGRESQLS.at("default", NAME))
     until = parse_time(after.metadata.annotations[MAINTENANCE_UNTIL])
     assert until is not None

@@ -1,0 +1,48 @@
+"""Operations with ``-A`` or ``-l``: one cluster after the other, in the order of their rollout groups."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pgherd.cli import output
+from pgherd.cli.actions.operations import OperationRequest, ask_one
+from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.selection import ClusterSelection, rollout_groups
+from pgherd.client.refusals import explained
+from pgherd.client.results.operations import OperationResult
+from pgherd.errors import PgherdError, TimedOut, Unreachable
+from pgherd.fields.operation_kinds import KINDS
+
+
+async def ask_each(invocation: Invocation, selection: ClusterSelection, request: OperationRequest) -> None:
+    """Ask once, and stop at the first failure. The timeout applies to each cluster.
+
+    A failed backup or dry run harms no cluster, so the others still get theirs. PgherdError is then raised at the end.
+    """
+    goes_on = request.action == "Backup" or request.dry_run
+    async with invocation.light_session() as session:
+        remaining = [key for group in rollout_groups(await selection.require(session)) for key in group]
+        if not request.dry_run:
+            question = f"{request.action} of {', '.join(map(str, remaining))} on {session.server}?"
+            confirm(f"{question} {KINDS[request.action].consequence}".strip(), yes=request.yes)
+        failed, confirmed = [], replace(request, yes=True)
+        with output.results(request.form, as_array=True) as results:
+            for key in remaining:
+                results.record(key, OperationResult(*key, request.action, dry_run=request.dry_run))
+            try:
+                while remaining:
+                    key = remaining.pop(0)
+                    output.say(f"== {key}", style="bold")
+                    with output.about_cluster(*key):
+                        try:
+                            await ask_one(invocation, session.in_namespace(key.namespace), key.name, confirmed, results)
+                        except PgherdError as error:
+                            if not goes_on or isinstance(error, TimedOut | Unreachable):
+                                raise
+                            output.note(explained(error), style="red")
+                            failed.append(str(key))
+            finally:
+                if remaining:
+                    output.note(f"not requested: {', '.join(map(str, remaining))}", style="yellow")
+    if failed:
+        raise PgherdError(f"{request.action} failed for {', '.join(failed)}")

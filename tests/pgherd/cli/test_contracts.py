@@ -1,0 +1,64 @@
+"""What scripts may expect of every command. A new command must comply, or state here why it cannot."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+import jsonschema_rs
+import pytest
+from typer.main import get_command
+from typer.testing import CliRunner
+
+from pgherd.cli.application import app
+from pgherd.cli.results import declared_results
+from tests.support.host.results import schema_of
+
+
+def _options(group: Any, prefix: str = "") -> Iterator[tuple[str, set[str]]]:
+    for name, command in group.commands.items():
+        if hasattr(command, "commands"):
+            yield from _options(command, f"{name} ")
+        else:
+            yield f"{prefix}{name}", {flag for parameter in command.params for flag in parameter.opts}
+
+
+OPTIONS = dict(_options(get_command(app)))
+RESULTS = declared_results(app)
+
+
+FOR_FLEETS = (
+    "get status plan history why advise wait set hibernate wake restart reload pause resume rotate backup upgrade"
+)
+
+
+@pytest.mark.parametrize("command", RESULTS)
+def test_a_schema_is_valid_and_has_names_in_camel_case(command: str) -> None:
+    schema = schema_of(command)
+    jsonschema_rs.meta.validate(schema)
+    names = [name for definition in schema["$defs"].values() for name in definition["properties"]]
+    assert names
+    assert [name for name in names if not re.fullmatch(r"[a-z][a-zA-Z0-9]*", name)] == []
+
+
+@pytest.mark.parametrize("command", OPTIONS)
+def test_a_usage_error_never_looks_like_pending_steps(command: str) -> None:
+    words = ["--no-such-option", command] if command == "psql" else [*command.split(), "--no-such-option"]
+    ended = CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words])
+    assert (ended.exit_code, ended.stdout) == (64, "")
+
+
+@pytest.mark.parametrize("command", FOR_FLEETS.split())
+def test_an_empty_selector_selects_no_fleet(command: str) -> None:
+    assert {"-A", "-l"} <= OPTIONS[command]
+    ended = CliRunner().invoke(app, ["--kubeconfig", "/nowhere", command, "-A", "-l", ""])
+    assert (ended.exit_code, "the selector is empty" in ended.stderr) == (64, True)
+
+
+@pytest.mark.parametrize(
+    "words", ["restart", "restart acid-a -A", "hibernate", "backup acid-a -l a=b", "status acid-a -A"]
+)
+def test_a_command_takes_either_a_name_or_a_selector(words: str) -> None:
+    ended = CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words.split()])
+    assert (ended.exit_code, "give either the name" in ended.stderr) == (64, True)

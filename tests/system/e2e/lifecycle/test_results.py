@@ -1,0 +1,80 @@
+"""The documents of ``-o json`` for a running cluster fit their schemas, and hold values instead of display text."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.support.host.results import valid_result
+from tests.support.platform.clusters import Cluster
+from tests.support.platform.platforms import Platform, platform
+from tests.support.servers.postgresql_server import running_server
+from tests.system.e2e.commands import done, pgherd
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes"), pytest.mark.xdist_group("results")]
+
+NAME = "acid-shop"
+
+
+def result(place: Platform, command: str, *words: str, code: int = 0) -> Any:
+    ended = pgherd(place, command, *words, "-o", "json")
+    assert ended.returncode == code, ended.stderr
+    return valid_result(command, ended.stdout)
+
+
+@pytest.fixture(scope="module")
+def place() -> Iterator[Platform]:
+    with platform({"aws_or_gcp": {"wal_s3_bucket": "on-this-machine"}}) as made:
+        made.operator.start()
+        Cluster(made.api, NAME).create(numberOfInstances=2)
+        done(made, "wait")
+        yield made
+
+
+def test_changes_and_their_traces(place: Platform) -> None:
+    change = result(place, "set", NAME, "postgresql.parameters.work_mem=9MB", "--yes", "--wait")
+    assert (change["outcome"], change["rollout"]["state"]) == ("Changed", "Done")
+    assert result(place, "switchover", NAME, "--dry-run")["plannedSteps"]
+    switch = result(place, "switchover", NAME, "--yes")
+    assert datetime.fromisoformat(switch["startedAt"]) <= datetime.fromisoformat(switch["finishedAt"])
+    assert [one["phase"] for one in result(place, "reload", "-A", "--yes")] == ["Succeeded"]
+    refused = result(place, "rebuild", NAME, "1", "--yes", code=1)
+    assert (refused["phase"], bool(refused["message"])) == ("Failed", True)
+    assert result(place, "failover", NAME, "--to", "0", "--dry-run", code=1)["dryRun"]
+    assert result(place, "move", NAME, "--dry-run")["action"] == "Move"
+
+    status = result(place, "status", NAME)
+    version = status["version"]
+    assert str(version["major"] * 10000 + version["minor"]) == Cluster(place.api, NAME).ask("SHOW server_version_num")
+    assert [(one["role"], bool(one["image"])) for one in status["members"]] == [("replica", True), ("leader", True)]
+    assert switch["operation"] in [one["name"] for one in status["operations"]]
+    assert result(place, "history", NAME)["entries"]
+    assert result(place, "why", NAME)["entries"]
+    assert datetime.fromisoformat(result(place, "slow", NAME)["at"]) >= datetime.fromisoformat(status["createdAt"])
+    assert [one["name"] for one in result(place, "advise", "-A")] == [NAME]
+
+
+def test_copies_of_the_past(place: Platform, tmp_path: Path) -> None:
+    done(place, "psql", NAME, "-c", "CREATE TABLE orders AS SELECT 1 AS id")
+    assert result(place, "backup", NAME, "--yes")["phase"] == "Succeeded"
+    assert result(place, "clone", NAME, "--writable", "--dry-run")["manifest"]["spec"]["clone"]
+    clone = result(place, "clone", NAME, "--writable")
+    assert (clone["isReady"], clone["temporaryClone"]["source"]) == (True, NAME)
+    done(place, "psql", NAME, "-c", "DROP TABLE orders")
+    assert result(place, "recover", NAME, "--table", "orders", "--yes")["recoveredAs"] == "public.orders"
+    (script := tmp_path / "migration.sql").write_text("ALTER TABLE orders ADD note text;")
+    rehearsal = result(place, "rehearse", NAME, "-d", "postgres", "--on", clone["name"], "-f", str(script))
+    assert rehearsal["statements"]
+
+
+def test_a_check_lists_its_obstacles(place: Platform, monkeypatch: pytest.MonkeyPatch) -> None:
+    with running_server(18, {"listen_addresses": place.own_address, "wal_level": "replica"}) as server:
+        monkeypatch.setenv("PGPASSWORD", server.address().password.reveal())
+        url = f"postgresql://postgres@{server.host}:{server.port}/postgres"
+        for name in (NAME, "acid-new"):
+            assert "wal_level" in " ".join(result(place, "import", name, "--from", url, "--check", code=1)["obstacles"])
+    assert result(place, "export", NAME, code=1)["stage"] is None
