@@ -17,6 +17,8 @@ LARGE = 10_000
 """Rows from which a sequential scan is worth avoiding."""
 MOST_NODES = 12
 MOST_TERMS = 8
+LEADER_BUSY = 0.3
+"""The share of its time that the planner expects a leader to spend on each parallel worker."""
 
 Node = Mapping[str, Any]
 _ORDER = re.compile(r"(.*?)((?: DESC)?(?: NULLS (?:FIRST|LAST))?)")
@@ -128,6 +130,8 @@ class Plan(Struct, frozen=True, omit_defaults=True):
     inner: tuple[Inner, ...] = ()
     is_generic: bool = False
     """True if the application sends parameters, whose values the planner did not know."""
+    shape: tuple[tuple[int, tuple[str, ...]], ...] = ()
+    """For each node of the outline: its depth, and the columns that its conditions compare. Older pods omit it."""
 
     def __str__(self) -> str:
         return ", ".join(self.outline)
@@ -163,6 +167,7 @@ def outline(explained: Node, at: float) -> Plan:
         repeated=tuple(dict.fromkeys(path[-1]["Relation Name"] for path in costly_first if _is_repeated(path))),
         deletes=next(deleted, None),
         settings={name: value for name, value in explained.get("Settings", {}).items() if _plans(name)},
+        shape=tuple((len(path) - 1, _compared(path[-1])) for path in paths[:MOST_NODES]),
     )
 
 
@@ -184,10 +189,29 @@ def _described(node: Node) -> str:
     return f"{node['Node Type']}{index}{table}"
 
 
+def _terms(node: Node) -> list[Term]:
+    """Return the conditions of a node that reads a table, equality first."""
+    conditions = (node.get(key, "") for key in ("Index Cond", "Recheck Cond", "Filter") if "Alias" in node)
+    own = (term for condition in conditions for term in terms(condition, node["Alias"]))
+    return sorted(dict.fromkeys(own), key=lambda term: term.test != Test.EQUAL)[:MOST_TERMS]
+
+
+def _compared(node: Node) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(column for term in _terms(node) for column in term.columns))
+
+
+def _rows(path: Sequence[Node]) -> float:
+    """Return the rows of all processes. EXPLAIN gives the share of one, which it never rounds to less than one row."""
+    rows: float = path[-1]["Plan Rows"]
+    workers: int = next((node["Workers Planned"] for node in reversed(path) if "Workers Planned" in node), 0)
+    if not (workers and path[-1].get("Parallel Aware")) or rows <= 1:
+        return rows
+    return round(rows * (workers + max(0, 1 - LEADER_BUSY * workers)))
+
+
 def _scan(path: Sequence[Node]) -> Scan:
     *above, node = path
-    own = (term for key in ("Index Cond", "Recheck Cond", "Filter") for term in terms(node.get(key, ""), node["Alias"]))
-    found = sorted(dict.fromkeys(own), key=lambda term: term.test != Test.EQUAL)[:MOST_TERMS]
+    found = _terms(node)
     plain = (term.columns[0] for term in found if (term.is_column or term.cast == "text") and not term.alternative)
     # Partitions have aliases of their own, but the nodes above them use that of their table.
     is_partition = bool(above) and above[-1]["Node Type"].endswith("Append")
@@ -198,7 +222,7 @@ def _scan(path: Sequence[Node]) -> Scan:
         node["Schema"],
         node["Relation Name"],
         node["Node Type"] == "Seq Scan",
-        node["Plan Rows"],
+        _rows(path),
         tuple(dict.fromkeys(plain))[:3],
         tuple(part[-1]["Index Name"] for part in _paths(node) if "Index Name" in part[-1]),
         tuple(found),
