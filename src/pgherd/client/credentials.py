@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from urllib.parse import quote
 
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import Members
 from pgherd.desired.databases.uri_variants import RECOMMENDED
+from pgherd.errors import Forbidden
 from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.secret_owner import claimed_by
 from pgherd.kube.reader import Selection
@@ -20,11 +21,29 @@ async def credentials(session: ReadingSession, members: Members) -> dict[str, Se
     A cluster of the same name in another namespace gives its Secrets the same labels. Those are left out.
     """
     objects = await session.kube.list(SECRETS, Selection.with_labels(session.namespace, members.labels))
-    return {
-        secret.data["username"].reveal(): secret
-        for secret in objects
-        if secret.data.get("username") and secret.data.get("password") and _is_local(secret)
-    }
+    return _by_username(filter(_is_local, objects))
+
+
+async def readable_credentials(session: ReadingSession, name: str, members: Members) -> dict[str, SecretObject]:
+    """Like :func:`credentials`, but with the pooler's Secret and those in other namespaces, as far as the user may."""
+    labels = {label: value for label, value in members.labels.items() if value == name}
+    if not labels:
+        return {}
+    try:
+        objects = await session.kube.list(SECRETS, Selection.with_labels("", labels))
+    except Forbidden:
+        try:
+            objects = await session.kube.list(SECRETS, Selection.with_labels(session.namespace, labels))
+        except Forbidden as refusal:
+            session.unread.add("the roles' Secrets", refusal)
+            return {}
+    here = [one for one in objects if one.metadata.namespace == session.namespace and _is_local(one)]
+    return _by_username([*(one for one in objects if claimed_by(one) == f"{session.namespace}/{name}"), *here])
+
+
+def _by_username(secrets: Iterable[SecretObject]) -> dict[str, SecretObject]:
+    logins = (secret for secret in secrets if secret.data.get("username") and secret.data.get("password"))
+    return {secret.data["username"].reveal(): secret for secret in logins}
 
 
 def _is_local(secret: SecretObject) -> bool:

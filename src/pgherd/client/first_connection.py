@@ -67,6 +67,18 @@ def fitting_owners(spec: Mapping[str, Any], role: str = "", database: str = "") 
     return [one for one in owners if role in ("", one.user) and database in ("", one.database)]
 
 
+def ordinary_role(spec: Mapping[str, Any]) -> str:
+    """Return the first owner or user that can log in and is no superuser; empty if the manifest has none."""
+    users = {name: set(map(str.lower, flags or ())) for name, flags in (spec.get("users") or {}).items()}
+    roles = (*(owner.user for owner in fitting_owners(spec)), *users)
+    return next((role for role in roles if users.get(role, set()).isdisjoint({"superuser", "nologin"})), "")
+
+
+def rotated_role(username: str, roles: Collection[str]) -> str:
+    """Undo :func:`current_name`."""
+    return next((role for role in roles if login_date(role, username)), username)
+
+
 def doubt_about(spec: Mapping[str, Any], role: str, database: str) -> str:
     """Return why :func:`owner_of` would have to guess, with the fix; empty if the choice is clear."""
     fitting = sorted({one.database for one in fitting_owners(spec, role, database)})

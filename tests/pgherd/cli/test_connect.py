@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import msgspec
 import pytest
 
 from pgherd.cli.connect.one_string import Answer, Choice
-from pgherd.client.first_connection import DRIVERS, Login, current_name, doubt_about, owner_of
+from pgherd.client.connection import spelled_strings, stored_strings
+from pgherd.client.first_connection import DRIVERS, Login, current_name, doubt_about, ordinary_role, owner_of
+from pgherd.facts.secret import Secret
 from tests.pgherd.plan.simulated_secrets import keys, live, running
 
 SPEC = {
@@ -51,3 +54,22 @@ def test_a_key_is_named_only_if_it_leads_to_the_chosen_place(world):
     assert "@acid-demo-repl.pg-demo.svc" in replace(answer, replica=True).for_pods()["URI"]
     assert "/other?" in replace(answer, login=Login("app", "other")).for_pods()["URI"]
     assert replace(answer, secret=None).for_pods()["URI"].endswith("sslmode=require")
+
+
+def test_stored_strings_are_the_secrets_without_the_password(world):
+    secret, login = live(world), Login("app", "shop")
+    shown = stored_strings(secret, login)
+    assert shown == spelled_strings(login, "acid-demo.pg-demo.svc", can_verify=True)
+    assert not stored_strings(secret, Login("app", "other"))
+    own = {
+        "uri": "postgres://app:p@ss:w/rd@db/shop",
+        "jdbc-uri": "jdbc:postgresql://db:1/shop?password=p@ss",
+        "node-uri": "password=p",
+    }
+    edited = msgspec.structs.replace(secret, data={"dbname": Secret("shop")} | {key: Secret(own[key]) for key in own})
+    assert stored_strings(edited, login) == {"uri": "postgres://app@db/shop", "jdbc-uri": "jdbc:postgresql://db:1/shop"}
+
+
+def test_the_console_proposes_no_superuser():
+    assert ordinary_role(SPEC) == "wiki"
+    assert ordinary_role({"users": {"boss": ["SUPERUSER"], "app": []}, "databases": {"foo": "boss"}}) == "app"

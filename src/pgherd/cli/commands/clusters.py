@@ -192,6 +192,7 @@ def psql(
     raise typer.Exit(run(psql_.run(invocation_of(context), name, call)))
 
 
+@prints("connection:Connection")
 def connect(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: OptionalName = THE_ONLY_ONE,

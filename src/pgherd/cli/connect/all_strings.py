@@ -7,9 +7,11 @@ from dataclasses import replace
 from functools import partial
 
 from pgherd.cli import output
-from pgherd.cli.connect.one_string import choose_login
-from pgherd.cli.connect.route import ConnectOptions, direct_address, service_address, target_pod, tunnel
+from pgherd.cli.connect.one_string import login_of
+from pgherd.cli.connect.route import ConnectOptions, direct_address, target_pod, tunnel
 from pgherd.cli.invocation import Invocation
+from pgherd.cli.output import Format
+from pgherd.client.connection import Authority, Connection, has_authority, service_address
 from pgherd.client.credentials import connection_strings, pooler_strings, recommended_strings
 from pgherd.client.failover_strings import PORT, Server, failover_strings
 from pgherd.client.session import Session
@@ -17,8 +19,6 @@ from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.desired.databases import client_timeouts
 from pgherd.desired.databases.uri_variants import CERTIFICATES
-from pgherd.errors import Forbidden
-from pgherd.kube.resources import PODS
 
 
 async def show_all(invocation: Invocation, name: str, options: ConnectOptions) -> None:
@@ -26,16 +26,29 @@ async def show_all(invocation: Invocation, name: str, options: ConnectOptions) -
     async with invocation.session() as session:
         members = await read_members(session, name)
         pod = await target_pod(session, name, members, options.replica)
-        login, secret = await choose_login(session, (await find(session, name))["spec"], members, options)
+        spec = (await find(session, name))["spec"]
+        login, secret = await login_of(session, spec, members, options)
         options = replace(options, user=login.user, database=login.database)
-        address = await direct_address(session, f"{name}-repl" if options.replica else name, options)
+        service = f"{name}-repl" if options.replica else name
+        address = await direct_address(session, service, options)
         for_applications = await _for_applications(session, name, options, members, is_direct=bool(address))
-        if secret:
-            for_applications |= {"Secret": secret.metadata.name, "keys of the Secret": ", ".join(sorted(secret.data))}
-        recommended = await _recommended(session, name, options, pod)
-        if recommended and sys.stdout.isatty():
+        can_verify = await has_authority(session, pod)
+        if can_verify and sys.stdout.isatty():
             output.note("The recommended- strings for JDBC, node-pg and asyncpg fail each statement over 10 s.")
-        tell = partial(_tell, session, name, options, recommended, for_applications)
+        settings = Connection(
+            namespace=session.namespace,
+            name=name,
+            host=address,
+            port=PORT,
+            database=login.database,
+            user=login.user,
+            service=f"{service}.{session.namespace}.svc",
+            secret=secret.metadata.name if secret else None,
+            secret_keys=sorted(secret.data) if secret else [],
+            authority=Authority.of(name, spec.get("tls") or {}) if can_verify else None,
+            strings={},
+        )
+        tell = partial(_tell, settings, for_applications, options.form)
         if address:
             tell((address, PORT))
         else:
@@ -46,19 +59,6 @@ def _server(members: Members, replica: bool) -> Server:
     if replica:
         return Server.PREFERABLY_REPLICA
     return Server.ANY if members.leader is not None and members.leader.role == "standby_leader" else Server.WRITABLE
-
-
-async def _recommended(session: Session, name: str, options: ConnectOptions, pod: str) -> dict[str, str]:
-    """Return the strings that verify the server; empty if the pod is not known to have a CA."""
-    try:
-        containers = (await session.kube.get(PODS.whole().at(session.namespace, pod)))["spec"]["containers"]
-    except Forbidden as refusal:
-        session.unread.add("the server's certificate", refusal)
-        return {}
-    if not any(variable["name"] == "SSL_CA_FILE" for one in containers for variable in one.get("env", ())):
-        return {}
-    service = f"{name}-repl" if options.replica else name
-    return {**recommended_strings(f"{service}.{session.namespace}.svc", options.database, options.user)}
 
 
 async def _for_applications(
@@ -80,32 +80,30 @@ async def _for_applications(
     return settings
 
 
-def _tell(
-    session: Session,
-    name: str,
-    options: ConnectOptions,
-    recommended: dict[str, str],
-    for_applications: dict[str, str],
-    place: tuple[str, int],
-) -> None:
-    """Print the connection settings in all formats, without the password."""
-    (host, port), user, database = place, options.user, options.database
-    inside = f"{name}-repl" if options.replica else name
+def _tell(settings: Connection, for_applications: dict[str, str], form: Format, place: tuple[str, int]) -> None:
+    """Print the settings for the address at which this machine reaches the server."""
+    (host, port), user, database = place, settings.user, settings.database
+    from_here = connection_strings(host, port, database, user)
+    recommended = recommended_strings(settings.service, database, user) if settings.authority else {}
+    if form.for_programs:
+        labelled = {**recommended, **from_here, **for_applications}
+        strings = {label.lower().replace(" ", "-"): text for label, text in labelled.items()}
+        output.result(replace(settings, host=host, port=port, strings=strings), form)
+        return
     facts = {
         "host": host,
         "port": port,
         "database": database,
         "user": user,
-        "password": f"pgherd password {name} -n {session.namespace} -U {user}",
-        **connection_strings(host, port, database, user),
-        "inside the cluster": f"{inside}.{session.namespace}.svc:{PORT}",
+        "password": f"pgherd password {settings.name} -n {settings.namespace} -U {user}",
+        **from_here,
+        "inside the cluster": f"{settings.service}:{PORT}",
         **for_applications,
     }
-    if options.form.for_programs:
-        output.data(recommended | facts, options.form)
-        return
+    if settings.secret:
+        facts |= {"Secret": settings.secret, "keys of the Secret": ", ".join(settings.secret_keys)}
     if recommended:
         output.heading(f"Recommended for pods, with the CA mounted at {CERTIFICATES}", recommended)
     else:
         output.note("These strings do not verify the server. To fix: set spec.enableServerCertificate")
-    output.heading(f"postgresql {session.namespace}/{name}", facts)
+    output.heading(f"postgresql {settings.namespace}/{settings.name}", facts)

@@ -9,21 +9,20 @@ from typing import Any
 
 from pgherd.api.conditions import ClusterStatus
 from pgherd.cli import output
-from pgherd.cli.connect.route import ConnectOptions, direct_address, service_address, target_pod, tunnel
+from pgherd.cli.connect.route import ConnectOptions, direct_address, target_pod, tunnel
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.polling import is_ready, until
+from pgherd.client.connection import Authority, choose_login, service_address, stored_strings
 from pgherd.client.credentials import credentials
 from pgherd.client.failover_strings import PORT
-from pgherd.client.first_connection import DRIVERS, Login, current_name, doubt_about, owner_of
+from pgherd.client.first_connection import DRIVERS, Login, doubt_about, owner_of
 from pgherd.client.objects import at_path
 from pgherd.client.session import Session
 from pgherd.client.tenant_secrets import tenant_hint
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.desired.databases.connection_keys import POOLER
-from pgherd.desired.databases.uri_variants import CERTIFICATES
 from pgherd.errors import Forbidden, PgherdError
-from pgherd.facts.certificates import AUTHORITIES
 from pgherd.facts.objects.config_and_storage import SecretObject
 
 CREATED_WITHIN = 300.0
@@ -106,17 +105,17 @@ class Answer:
         keys = DRIVERS[self.choice.driver]
         verifies = keys.verified in stored
         form = keys.verified if verifies else keys.encrypted
-        key = POOLER + form if self.choice.pooler else form
+        prefix = POOLER if self.choice.pooler else ""
+        key = prefix + form
         lines = {"Secret": self.names["secret"]}
-        if key in stored and _database_in(self.secret) == self.login.database and not self.replica:
+        if key in stored_strings(self.secret, self.login, prefix) and not self.replica:
             lines["key"] = key
         else:
             lines["key"] = "password" if stored else ""
             lines["URI"] = self.login.string(form, f"{self.service}.{self.namespace}.svc", PORT)
         if verifies:
-            authority = self.tls.get("caSecretName") or self.tls.get("secretName") or f"{self.cluster}-certificate"
-            file = self.tls.get("caFile") or AUTHORITIES
-            lines["mount"] = f"{file} of Secret {authority} as {CERTIFICATES}/{AUTHORITIES}"
+            authority = Authority.of(self.cluster, self.tls)
+            lines["mount"] = f"{authority.file} of Secret {authority.secret} as {authority.path}"
         return lines
 
 
@@ -132,7 +131,7 @@ async def _answer(session: Session, name: str, options: ConnectOptions, choice: 
     await _await_creation(session, name)
     members = await read_members(session, name)
     await target_pod(session, name, members, options.replica)  # raises if no member would answer
-    login, secret = await choose_login(session, spec, members, options)
+    login, secret = await login_of(session, spec, members, options)
     if secret is None and (choice.with_password or choice.value == "secret"):
         fix = "choose with -U"
         raise PgherdError(f"role {login.user} has no Secret that you can read in {session.namespace}. To fix: {fix}")
@@ -149,15 +148,16 @@ async def _answer(session: Session, name: str, options: ConnectOptions, choice: 
     )
 
 
-async def choose_login(
+async def login_of(
     session: Session, spec: Mapping[str, Any], members: Members, options: ConnectOptions
 ) -> tuple[Login, SecretObject | None]:
-    """Return the login for each form of output, and its Secret. The default is an owner, or else the superuser."""
-    secrets = await _secrets(session, members)
-    owner = owner_of(spec, options.user, options.database)
-    user = current_name(owner.user or members.superuser, secrets)
-    secret = secrets.get(user)
-    return Login(user, owner.database or _database_in(secret) or "postgres"), secret
+    """Return the login for each form of output, and its Secret."""
+    try:
+        secrets = await credentials(session, members)
+    except Forbidden as refusal:
+        session.unread.add("the role's Secret", refusal)
+        secrets = {}
+    return choose_login(spec, secrets, members.superuser, Login(options.user, options.database))
 
 
 async def _await_creation(session: Session, name: str) -> None:
@@ -171,15 +171,3 @@ async def _await_creation(session: Session, name: str) -> None:
     if not await has_ended():
         output.note(f"waiting until {name} is created")
         await until(has_ended, CREATED_WITHIN, f"{name} is still being created. To fix: pgherd status {name}")
-
-
-async def _secrets(session: Session, members: Members) -> dict[str, SecretObject]:
-    try:
-        return await credentials(session, members)
-    except Forbidden as refusal:
-        session.unread.add("the role's Secret", refusal)
-        return {}
-
-
-def _database_in(secret: SecretObject | None) -> str:
-    return secret.data["dbname"].reveal() if secret and "dbname" in secret.data else ""

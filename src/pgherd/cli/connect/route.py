@@ -10,24 +10,21 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
 
 from pgherd.cli import output
 from pgherd.cli.output import Format
 from pgherd.cli.psql import primary
+from pgherd.client.connection import cluster_ip, is_reachable
 from pgherd.client.failover_strings import PORT
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.stopped import no_server
-from pgherd.errors import Forbidden, NotFound, PgherdError
+from pgherd.errors import PgherdError
 from pgherd.facts.reads import SERVING
 from pgherd.kube.port_forward import forward
 from pgherd.kube.resources import PODS, SERVICES
 from pgjobs.keys import READS
-
-REACHABLE_WITHIN = 1.0
-"""Timeout for probing the Service's address, in seconds."""
 
 
 @dataclass(frozen=True)
@@ -43,8 +40,8 @@ class ConnectOptions:
 
 async def direct_address(session: Session, service: str, options: ConnectOptions) -> str:
     """Return the address of the Service; empty if a tunnel is needed or requested."""
-    address = _cluster_ip(await session.kube.get(SERVICES.whole().at(session.namespace, service)))
-    return address if not options.port and await _is_open(address) else ""
+    address = cluster_ip(await session.kube.get(SERVICES.whole().at(session.namespace, service)))
+    return address if not options.port and await is_reachable(address) else ""
 
 
 async def tunnel(session: Session, name: str, options: ConnectOptions, tell: Callable[[tuple[str, int]], None]) -> None:
@@ -84,31 +81,3 @@ async def target_pod(session: Session, name: str, members: Members, replica: boo
         if row.healthy:
             return row.name
     raise no_server(resource, members, "has no healthy replica")
-
-
-async def service_address(session: Session, name: str) -> str:
-    """Return the address of a Service; empty if it is missing, or the user may not read it."""
-    try:
-        return _cluster_ip(await session.kube.get(SERVICES.whole().at(session.namespace, name)))
-    except NotFound:
-        return ""
-    except Forbidden as refusal:
-        session.unread.add(f"the address of Service {name}", refusal)
-        return ""
-
-
-def _cluster_ip(service: dict[str, Any]) -> str:
-    address = str(service["spec"].get("clusterIP") or "")
-    return "" if address == "None" else address
-
-
-async def _is_open(address: str) -> bool:
-    if not address:
-        return False
-    try:
-        async with asyncio.timeout(REACHABLE_WITHIN):
-            _, writer = await asyncio.open_connection(address, PORT)
-    except OSError:
-        return False
-    writer.close()
-    return True

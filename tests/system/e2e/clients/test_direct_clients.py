@@ -32,13 +32,14 @@ SERVER = "SELECT host(inet_server_addr())"
 
 @contextmanager
 def pgherd_connect(platform: Platform, cluster: Cluster, *options: str) -> Iterator[dict[str, Any]]:
-    """Yield the printed settings. A tunnel stays open until the end of the block."""
+    """Yield the printed strings and the Secret's name. A tunnel stays open until the end of the block."""
     command = [sys.executable, "-m", "pgherd.cli", "-n", platform.api.namespace, "connect", cluster.name, "-o", "json"]
     environment = {**os.environ, "KUBECONFIG": str(platform.kubeconfig)}
     with subprocess.Popen([*command, *options], env=environment, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout is not None
-            yield json.loads("".join(takewhile(lambda line: line != "}\n", process.stdout)) + "}")
+            printed = json.loads("".join(takewhile(lambda line: line != "}\n", process.stdout)) + "}")
+            yield {**printed["strings"], "secret": printed["secret"]}
         finally:
             process.kill()
 
@@ -79,13 +80,13 @@ def address(cluster: Cluster, pod: str) -> str:
 @pytest.mark.disruptive
 def test_clients_follow_the_primary_and_never_reach_a_replica(shared: Platform, two: Cluster) -> None:
     settings, password = connect_settings(shared, two, *SUPERUSER), two.password("postgres")
-    assert settings["URI"] == f"postgresql://postgres@{two.service_address()}:5432/postgres?sslmode=require"
+    assert settings["uri"] == f"postgresql://postgres@{two.service_address()}:5432/postgres?sslmode=require"
     dead, (heir,) = two.primary(), two.replicas()
     before, after = address(two, dead), address(two, heir)
     with (
-        reconnecting(settings["failover URI"], password) as first,
-        reconnecting(settings["failover keywords"], password) as second,
-        reconnecting(connect_settings(shared, two, "--replica", *SUPERUSER)["failover URI"], password) as reader,
+        reconnecting(settings["failover-uri"], password) as first,
+        reconnecting(settings["failover-keywords"], password) as second,
+        reconnecting(connect_settings(shared, two, "--replica", *SUPERUSER)["failover-uri"], password) as reader,
     ):
         eventually(lambda: (before, False) in first and (before, False) in second, "the writers are on the primary")
         eventually(lambda: (after, True) in reader, "the reader is on the replica")
@@ -101,12 +102,12 @@ def test_clients_follow_the_primary_and_never_reach_a_replica(shared: Platform, 
 def test_with_a_tunnel_the_failover_strings_name_the_services(shared: Platform, two: Cluster) -> None:
     with pgherd_connect(shared, two, *SUPERUSER, "--port", str(free_port("127.0.0.1"))) as settings:
         domain = f"{shared.api.namespace}.svc:5432"
-        assert f"@{two.name}.{domain},{two.name}-repl.{domain}/postgres?" in settings["failover URI"]
-        with psycopg.connect(settings["URI"], password=two.password("postgres")) as session:
+        assert f"@{two.name}.{domain},{two.name}-repl.{domain}/postgres?" in settings["failover-uri"]
+        with psycopg.connect(settings["uri"], password=two.password("postgres")) as session:
             assert session.execute("SELECT pg_is_in_recovery()").fetchone() == (False,)
 
 
-@pytest.mark.parametrize(("language", "form"), [("java", "failover JDBC"), ("go", "failover pgx")])
+@pytest.mark.parametrize(("language", "form"), [("java", "failover-jdbc"), ("go", "failover-pgx")])
 def test_other_drivers_skip_a_replica(shared: Platform, two: Cluster, tmp_path: Path, language: str, form: str) -> None:
     """The hosts are swapped, as they seem to be while the labels have not followed a failover."""
     command, primary, replicas = build(language, tmp_path), two.service_address(), two.service_address("-repl")
@@ -155,10 +156,10 @@ def test_reads_avoid_lagging_replicas(shared: Platform, new_cluster: Callable[[]
             eventually(lambda host=service: cluster.ask(SERVER, host) in expected, f"{service} leads to {names}")
 
     pooled = connect_settings(shared, cluster, "--replica", "-U", "app_user", "-d", "app")
-    assert pooled["Secret"].startswith("app-user.")
-    assert pooled["pooler URI"].startswith(f"postgresql://app_user@{cluster.service_address('-pooler-repl')}:5432/app?")
-    assert conninfo_to_dict(pooled["pooler failover URI"]).keys() >= {"keepalives_idle", "tcp_user_timeout"}
-    assert pooled["pooler failover JDBC"].startswith(f"{pooled['pooler JDBC']}&connectTimeout=")
+    assert pooled["secret"].startswith("app-user.")
+    assert pooled["pooler-uri"].startswith(f"postgresql://app_user@{cluster.service_address('-pooler-repl')}:5432/app?")
+    assert conninfo_to_dict(pooled["pooler-failover-uri"]).keys() >= {"keepalives_idle", "tcp_user_timeout"}
+    assert pooled["pooler-failover-jdbc"].startswith(f"{pooled['pooler-jdbc']}&connectTimeout=")
 
     cluster.change(maxReplicaLag="2Mi")
     cluster.wait_settled()

@@ -93,7 +93,7 @@ def test_a_framework_connects_with_its_keys(clusters, client, tmp_path):
 
 def test_the_command_line_leads_with_the_recommended_string(shared, clusters):
     plain, verified = (
-        json.loads(pgherd(shared, "connect", one.name, "-U", "foo_user", "-d", "foo", "-o", "json").stdout)
+        json.loads(pgherd(shared, "connect", one.name, "-U", "foo_user", "-d", "foo", "-o", "json").stdout)["strings"]
         for one in clusters
     )
     stored = {key: value.decode() for key, value in keys(clusters[1]).items()}

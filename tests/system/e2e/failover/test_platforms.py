@@ -125,7 +125,8 @@ def test_a_cluster_with_only_ipv6_addresses(shared: Platform, new_cluster: Calla
         eventually(lambda url=url: shared.api.pool.request("GET", url).data.startswith(b"pg"), f"{name} serves metrics")
     no_client_notices_a_switchover(cluster)
 
-    uri = json.loads(pgherd(shared, "connect", cluster.name, "-U", "postgres", "-d", "postgres", "-o", "json"))["URI"]
+    printed = pgherd(shared, "connect", cluster.name, "-U", "postgres", "-d", "postgres", "-o", "json")
+    uri = json.loads(printed)["strings"]["uri"]
     with psycopg.connect(uri, user="postgres", password=cluster.password("postgres")) as session:
         assert session.execute("SELECT family(inet_client_addr())").fetchone() == (6,)
 
