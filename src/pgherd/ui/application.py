@@ -38,6 +38,7 @@ from pgherd.ui.documentation import documentation
 from pgherd.ui.page_request import Console, Page, PageRequest, failure
 from pgherd.ui.pages import (
     access,
+    audit,
     cluster,
     clusters,
     configuration,
@@ -64,6 +65,7 @@ Handler = Callable[[PageRequest], Awaitable[Page]]
 PAGES: tuple[tuple[str, Handler, str], ...] = (
     ("/", clusters.clusters, "GET"),
     ("/recovery", recovery.all_recoveries, "GET"),
+    ("/audit", audit.audit, "GET"),
     ("/operator", operator.operator, "GET"),
     ("/operator/options", operator.options, "GET"),
     ("/new", editor.new, "GET"),
@@ -84,7 +86,9 @@ PAGES: tuple[tuple[str, Handler, str], ...] = (
     (f"{HERE}/plan", editor.edit, "GET"),
     (f"{HERE}/plan", editor.plan, "POST"),
     (f"{HERE}/access", access.roles, "GET"),
-    (f"{HERE}/access", access.password, "POST"),
+    (f"{HERE}/access", access.roles, "POST"),
+    (f"{HERE}/access/role", access.add_role, "GET"),
+    (f"{HERE}/access/role", access.add_role, "POST"),
     (f"{HERE}/configuration", configuration.configuration, "GET"),
     (f"{HERE}/delete", deletion.delete, "GET"),
     (f"{HERE}/delete", deletion.delete, "POST"),
@@ -92,9 +96,15 @@ PAGES: tuple[tuple[str, Handler, str], ...] = (
     (f"{HERE}/now", operations.now, "POST"),
     (f"{HERE}/wake", operations.wake, "GET"),
     (f"{HERE}/wake", operations.wake, "POST"),
+    (f"{HERE}/hibernate", operations.hibernate, "GET"),
+    (f"{HERE}/hibernate", operations.hibernate, "POST"),
+    (f"{HERE}/cancel", operations.cancel, "GET"),
+    (f"{HERE}/cancel", operations.cancel, "POST"),
+    (f"{HERE}/revert", operations.roll_back, "GET"),
+    (f"{HERE}/confirm", operations.confirm, "GET"),
     *((f"{HERE}{below}", handler, method) for below, handler, method in transfers.PAGES),
     (f"{HERE}/{{action:str}}", operations.operation, "GET"),
-    (f"{HERE}/{{action:str}}", operations.operation, "POST"),
+    (f"{HERE}/{{action:str}}", operations.operate, "POST"),
 )
 
 

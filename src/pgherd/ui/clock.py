@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta, tzinfo
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from pgherd.client.recovery.timestamps import read_time
+from pgherd.errors import PgherdError
 
 COOKIE = "pgherd-zone"
-_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z")
+_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|\+00:00)")
+_SHOWN = re.compile(r"(\d\d? [A-Za-z]{3})( \d{4})? (\d\d:.*)")
+YEARS = range(1971, 9000)
+"""Earlier and later times could overflow when they are shifted or converted."""
 
 
 @dataclass(frozen=True)
@@ -37,10 +42,11 @@ class Clock:
         """``14:05:09``."""
         return f"{self.local(timestamp):%H:%M:%S}"
 
-    def written(self, timestamp: datetime) -> str:
+    def written(self, timestamp: datetime, *, exact: bool = False) -> str:
         """Format for input, as ``2026-12-17 14:05:09``, with the offset if the time is ambiguous."""
         local = self.local(timestamp)
-        return f"{local:%Y-%m-%d %H:%M:%S}{f'{local:%z}' if self.is_ambiguous(timestamp) else ''}"
+        fraction = f".{local:%f}".rstrip("0.") if exact else ""
+        return f"{local:%Y-%m-%d %H:%M:%S}{fraction}{f'{local:%z}' if self.is_ambiguous(timestamp) else ''}"
 
     def localize(self, sentence: str) -> str:
         """Convert the UTC timestamps in an operator message to the user's time zone."""
@@ -48,7 +54,8 @@ class Clock:
 
     def _localized(self, hit: re.Match[str]) -> str:
         try:
-            return self.minute(datetime.fromisoformat(hit[0]))
+            timestamp = datetime.fromisoformat(hit[0])
+            return self.minute(timestamp) + (f":{timestamp:%S}" if timestamp.second else "")
         except (ValueError, OverflowError):
             return hit[0]  # a user's text that only looks like a time
 
@@ -62,8 +69,15 @@ class Clock:
         return local.replace(fold=0).utcoffset() != local.replace(fold=1).utcoffset()
 
     def read(self, text: str) -> datetime:
-        """Parse a time. The date defaults to today. Raises PgherdError for invalid input."""
-        return read_time(text.strip(), self.now)
+        """Parse a time, also in the forms that pages show. The date defaults to today. Raises PgherdError."""
+        if shown := _SHOWN.fullmatch(text := text.strip()):
+            with suppress(ValueError):
+                day = datetime.strptime(f"{shown[1]} {shown[2] or self.now.year} Z", "%d %b %Y %z")
+                text = f"{day:%Y-%m-%d} {shown[3]}"
+        timestamp = read_time(text, self.now)
+        if timestamp.year not in YEARS:
+            raise PgherdError(f"the time {text!r} is out of range. To fix: check its year")
+        return timestamp
 
     def ago(self, timestamp: datetime) -> str:
         """``4 s ago``, ``12 min ago``, ``3 h ago``, ``5 days ago``."""

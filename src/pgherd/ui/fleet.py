@@ -128,6 +128,24 @@ def reported_stop(resource: PostgresqlResource) -> Stop | None:
     return stop_of(resource.metadata.name, fields(resource.spec)) if is_reported else None
 
 
+def obstacles(resource: PostgresqlResource) -> dict[str, str]:
+    """Return the offers that the cluster's state rules out, with the cause."""
+    conditions, stop = _conditions(resource), reported_stop(resource)
+    if cause := f"the cluster {stop.state}; start it first" if stop else _held_start(conditions):
+        return {"operate": cause, "backup": cause}
+    if expiry_of(resource.metadata.annotations):
+        return {"backup": "a temporary clone has no archive"}
+    backed_up = conditions.get("BackedUp", {})
+    return {"backup": str(backed_up.get("message"))} if backed_up.get("reason") == Reason.NO_ARCHIVE else {}
+
+
+def _held_start(conditions: Mapping[str, Mapping[str, Any]]) -> str:
+    """Say what keeps a cluster without a primary from starting until the user acts; empty if nothing does."""
+    details = details_of(conditions.values(), "Progressing")
+    is_held = details.role_needs_user and conditions.get("Ready", {}).get("reason") == Reason.NO_PRIMARY
+    return details.role_obstacle if is_held else ""
+
+
 def _conditions(resource: PostgresqlResource) -> dict[str, Any]:
     status = msgspec.json.decode(resource.status)
     return {entry["type"]: entry for entry in status.get("conditions") or ()} if isinstance(status, dict) else {}
@@ -135,6 +153,8 @@ def _conditions(resource: PostgresqlResource) -> dict[str, Any]:
 
 def _recovery(conditions: Mapping[str, Mapping[str, Any]]) -> Recovery:
     """WAL that does not reach the archive is worse than a backup that is missing."""
+    if conditions.get("Ready", {}).get("reason") in STOPPED and "Archiving" in conditions:
+        return Recovery(UNKNOWN, "the cluster is stopped; its archive is kept, but no member checks it")
     present = [conditions[kind] for kind in ("Archiving", "BackedUp") if kind in conditions]
     for condition in present:
         if condition.get("status") == "False" and condition.get("reason") != Reason.NO_ARCHIVE:
@@ -150,6 +170,8 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
         return Health.CHANGING, "is being deleted", False
     if not conditions:
         return Health.CHANGING, "not yet reconciled by an operator", False
+    if held := _held_start(conditions):
+        return Health.FAILED, held, True
     ready = conditions.get("Ready", {})
     if ready.get("reason") in STOPPED:  # no member could report anything
         conditions = {kind: one for kind, one in conditions.items() if one.get("status") != "Unknown"}
@@ -170,7 +192,9 @@ def _health(conditions: Mapping[str, Mapping[str, Any]], *, deleting: bool) -> t
         return min(health, Health.DEGRADED), message, True
     if is_starting and details.without_cause:
         message = "is being created"
-    return health, message, meaning_of(worst).severity is Severity.ACTION and health is not Health.CHANGING
+    # During a change, a difference from the manifest is normal. Without one, it stays.
+    is_lasting = meaning_of(worst).severity is Severity.ACTION or worst.get("reason") == Reason.DIFFERS
+    return health, message, is_lasting and health is not Health.CHANGING
 
 
 def _worst(conditions: Mapping[str, Mapping[str, Any]]) -> Mapping[str, Any] | None:
@@ -204,6 +228,7 @@ def by_team(rows: Iterable[Row]) -> Mapping[str, Sequence[Row]]:
 
 
 _WORD = re.compile(r"(team|namespace|version|members|status):(<=|>=|<|>)?(\S+)")
+STATUS_WORDS = ("ok", "not-ok", *(health.label for health in Health))
 _COMPARISONS: Mapping[str, Callable[[float, float], bool]] = {
     "<": operator.lt,
     ">": operator.gt,
@@ -228,7 +253,7 @@ def _fits(entry: Row, word: str) -> bool:
         return word in f"{entry.namespace}/{entry.name}".lower()
     field, comparison, value = match.groups()
     if field == "status":
-        return not entry.health.is_in_desired_state if value == "not-ok" else entry.health.label == value
+        return value in (entry.health.label, "ok" if entry.health.is_in_desired_state else "not-ok")
     present = str(getattr(entry, field)).lower()
     if comparison is None:
         return present == value

@@ -29,7 +29,7 @@ from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.background import Background
 from pgherd.ui.changes import Changes
 from pgherd.ui.clock import COOKIE, Clock, clock_of
-from pgherd.ui.fleet import Row, reported_stop
+from pgherd.ui.fleet import Row, obstacles, reported_stop
 from pgherd.ui.permissions import RIGHTS, SEE, Offers, Permissions, Person
 from pgherd.ui.submissions import Submissions, submission_of
 from pgherd.ui.transfer_runs import Runs
@@ -45,13 +45,13 @@ class Archives(Generic[Listing]):
 
     def __init__(self, read: Callable[[Session, str], Awaitable[Listing]]) -> None:
         self._read = read
-        self._answers: dict[tuple[Hashable, str, str], tuple[float, Listing]] = {}
+        self._answers: dict[tuple[Hashable, str, str, Hashable], tuple[float, Listing]] = {}
 
-    async def content(self, person: Hashable, session: Session, cluster: str) -> Listing:
-        """Return a recent listing, or read it. An exception is not cached."""
+    async def content(self, person: Hashable, session: Session, cluster: str, state: Hashable) -> Listing:
+        """Return a recent listing of the cluster in this ``state``, or read it. An exception is not cached."""
         now = time.monotonic()
         self._answers = {place: entry for place, entry in self._answers.items() if entry[0] > now - FRESH}
-        place = (person, session.namespace, cluster)
+        place = (person, session.namespace, cluster, state)
         if place not in self._answers:
             listing = await self._read(session, cluster)
             self._answers[place] = (now, listing)
@@ -151,15 +151,15 @@ class PageRequest:
         namespace = namespace or str(self.http.path_params.get("namespace") or self.kube.namespace)
         offers = await self.console.permissions.offers(self.person, self.kube, namespace)
         cluster = self.console.changes.caches.get(POSTGRESQLS, namespace, self.http.path_params.get("name", ""))
-        return offers if cluster is None else replace(offers, stop=reported_stop(cluster))
+        return offers if cluster is None else replace(offers, stop=reported_stop(cluster), obstacles=obstacles(cluster))
 
-    async def archive(self) -> ArchiveContent:
+    async def archive(self, state: Hashable) -> ArchiveContent:
         """List the cluster's archive. Raises PgherdError if it cannot be read."""
-        return await self.console.archives.content(self.person.key, self.session, self.key.name)
+        return await self.console.archives.content(self.person.key, self.session, self.key.name, state)
 
-    async def archive_copy(self) -> ArchiveContent | PgherdError:
+    async def archive_copy(self, state: Hashable) -> ArchiveContent | PgherdError:
         """List the copy in the second store. Its error is cached too, so that it does not delay each click."""
-        return await self.console.copies.content(self.person.key, self.session, self.key.name)
+        return await self.console.copies.content(self.person.key, self.session, self.key.name, state)
 
     @property
     def form_key(self) -> str:

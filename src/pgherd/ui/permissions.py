@@ -10,7 +10,7 @@ import asyncio
 import time
 from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from pgherd.client.permissions import Right, may
 from pgherd.fields.stops import Stop
@@ -26,6 +26,7 @@ RIGHTS: Mapping[str, Right] = {
     "create": Right("create", POSTGRESQLS),
     "delete": Right("delete", POSTGRESQLS),
     "operate": Right("create", POSTGRES_OPERATIONS),
+    "cancel": Right("delete", POSTGRES_OPERATIONS),
     "passwords": Right("list", SECRETS),
     "sessions": Right("create", PODS, "exec"),
     "logs": Right("get", PODS, "log"),
@@ -55,7 +56,9 @@ class Offers:
     missing: Mapping[str, Right]
     read_only: bool = False
     stop: Stop | None = None
-    """The stop of the page's cluster. No operation can run then."""
+    """The stop of the page's cluster."""
+    obstacles: Mapping[str, str] = field(default_factory=dict)
+    """The actions that this cluster's state rules out, with the cause. ``backup`` needs the right of ``operate``."""
 
     def __contains__(self, offer: str) -> bool:
         return not self.reason(offer)
@@ -64,9 +67,9 @@ class Offers:
         """Explain why an action is unavailable. Returns an empty string if it is available."""
         if self.read_only and offer not in ("logs", "passwords"):
             return "this console is read-only"
-        if offer in self.missing:
-            return f"it needs the right to {self.missing[offer]} in namespace {self.namespace}"
-        return f"the cluster {self.stop.state}; start it first" if self.stop and offer == "operate" else ""
+        if right := self.missing.get("operate" if offer == "backup" else offer):
+            return f"it needs the right to {right} in namespace {self.namespace}"
+        return self.obstacles.get(offer, "")
 
 
 class Permissions:

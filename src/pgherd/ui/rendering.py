@@ -21,6 +21,7 @@ from pgherd.plan.apply import CHANGED
 from pgherd.plan.steps import describe_impact
 from pgherd.ui.assets import ADDRESS
 from pgherd.ui.clock import span
+from pgherd.ui.fleet import STATUS_WORDS
 from pgherd.ui.page_request import Page, PageRequest, address
 from pgherd.ui.submissions import KEY_FIELD
 
@@ -51,6 +52,7 @@ TEMPLATES.globals.update(
     assets=ADDRESS,
     version=__version__,
     no_condition=NO_CONDITION,
+    status_words=STATUS_WORDS,
     once="",
 )
 

@@ -103,9 +103,3 @@ def ticks(start: datetime, end: datetime, clock: Clock) -> Iterable[tuple[dateti
         marks.append((at, f"{at:%d %b}" if step >= timedelta(days=1) else f"{at:%H:%M}"))
         at += step
     return marks
-
-
-def base_of(content: ArchiveContent, target_time: datetime) -> datetime | None:
-    """Return the end time of the base backup that a restore to ``target_time`` starts from."""
-    finished = [datetime.fromisoformat(backup["finished"]) for backup in content.backups]
-    return max((time for time in finished if time <= target_time), default=None)

@@ -161,12 +161,14 @@ def summary(state: State, unaccepted: int | None = None) -> Summary:
     if unaccepted is None:
         unaccepted = state.reported.unaccepted
     mark, title = _phase_of(state.phase or "")
+    message = report.message if report else operation.status.message
     if state.phase is Phase.READY and unaccepted:
         needs = "difference needs" if unaccepted == 1 else "differences need"
         mark, title = "degraded", f"{unaccepted:,} {needs} a decision"
+        message = f"The copy is complete. The switch waits until you fix or accept the differences of the {direction}."
     # This cluster is read-only as the target before the switch, and as the source after it.
     closed = f"{direction}ed databases are read only" if state.is_switched == (direction == "export") else ""
-    return Summary(direction, mark, title, report.message if report else operation.status.message, closed)
+    return Summary(direction, mark, title, message, closed)
 
 
 def steps(state: State) -> list[Step]:

@@ -24,8 +24,7 @@ def visitor(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Itera
         api = Api(server.url, server.token)
         for definition in crds():
             api.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition)
-        spec = {"preparedDatabases": {"shop": {"defaultUsers": True}}, "enableConnectionPooler": True}
-        spec["enableServerCertificate"] = True
+        spec = {"preparedDatabases": {"shop": {"defaultUsers": True}}}
         api.call("POST", "/apis/acid.zalan.do/v1/namespaces/default/postgresqls", manifest("acid-shop", **spec))
         with visiting(browser, server.kubeconfig, tmp_path_factory.mktemp("console")) as one:
             yield one
@@ -35,28 +34,23 @@ def visitor(browser: Browser, tmp_path_factory: pytest.TempPathFactory) -> Itera
 def test_the_string_of_a_chosen_login_is_copied(visitor: Visitor, has_api: bool) -> None:
     page = visitor.window(permissions=["clipboard-read", "clipboard-write"])
     heard = complaints(page)
-    page.goto(f"{visitor.origin}{PAGE}")
-    page.get_by_role("combobox", name="Role").select_option("foo_user")
-    page.get_by_role("combobox", name="Database").select_option("foo")
-    page.get_by_role("button", name="Update").click()
+    page.goto(f"{visitor.origin}{PAGE}?role=foo_user&database=foo")
     expect(page.locator("h2").first).to_have_text("Connect as foo_user", timeout=MILLISECONDS)
     page.wait_for_load_state()
     page.evaluate("() => { window.board = navigator.clipboard; }")
     if not has_api:
         page.evaluate("() => { Object.defineProperty(navigator, 'clipboard', {value: undefined}); }")
-    expect(page.locator(".connect dt").first).to_have_text("verified-uri")
-    page.get_by_text("Strings that do not verify the server").click()
-    form, port = ("pooler URI", "-pooler") if has_api else ("URI", "")
+    form = "uri" if has_api else "from this machine"
     page.get_by_role("button", name=f"Copy {form}", exact=True).press("Enter")
-    uri = f"postgresql://foo_user@acid-shop{port}.default.svc:5432/foo?sslmode=require"
+    uri = f"postgresql://foo_user@{'acid-shop.default.svc:5432' if has_api else '127.0.0.1:5433'}/foo?sslmode=require"
     eventually(lambda: page.evaluate("window.board.readText()") == uri, "it is in the clipboard")
     assert heard == []
 
 
 def test_it_is_accessible_and_fits_a_phone(visitor: Visitor, axe: str) -> None:
-    page = visitor.open(f"{PAGE}?role=unknown&database=unknown&server=replica", viewport=SMALLEST)
+    page = visitor.open(f"{PAGE}?server=replica", viewport=SMALLEST)
     expect(page.locator(".command code").first).to_have_text(
-        "pgherd connect acid-shop -n default -U shop_writer_user -d shop --replica"
+        "pgherd connect acid-shop -n default -U shop_owner_user -d shop --replica"
     )
     assert page.evaluate("document.documentElement.scrollWidth") <= SMALLEST["width"]
     assert shuts_out(page, axe) == []

@@ -39,3 +39,18 @@ def test_zones_have_the_names_that_browsers_send() -> None:
 
 def test_an_impossible_time_in_a_users_text_stays_as_it_is() -> None:
     assert clock_of("").localize("set note to 2026-13-45T00:00:00Z") == "set note to 2026-13-45T00:00:00Z"
+
+
+def test_each_form_that_a_page_shows_can_be_typed() -> None:
+    timestamp = BACK + timedelta(days=2, seconds=7)
+    for shown in (BERLIN.utc(timestamp), BERLIN.localize(timestamp.isoformat())):
+        assert BERLIN.read(shown) == timestamp, shown
+    earlier = timestamp.replace(year=2025, microsecond=250_000)
+    assert BERLIN.read(BERLIN.written(earlier, exact=True)) == earlier
+    assert BERLIN.read(BERLIN.minute(earlier)) == earlier.replace(second=0, microsecond=0)
+
+
+@pytest.mark.parametrize("text", ["0001-01-01 00:00:00", "9999-12-31 23:59:59"])
+def test_a_time_at_the_end_of_the_calendar_is_refused(text: str) -> None:
+    with pytest.raises(PgherdError, match="out of range"):
+        BERLIN.read(text)

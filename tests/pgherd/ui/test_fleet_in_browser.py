@@ -20,7 +20,7 @@ from playwright.sync_api import Browser, Page, expect
 
 from pgherd.api.crd import crds
 from pgherd.api.release import with_release
-from pgherd.ui.pages.operations import OPERATIONS
+from pgherd.ui.pages.operations import ACTIONS
 from tests.support.clients.browser import (
     MILLISECONDS,
     SMALLEST,
@@ -296,9 +296,13 @@ def test_a_read_only_console_is_labeled_and_changes_nothing(
         edited = {**before, "metadata": metadata, "spec": {**before["spec"], "numberOfInstances": 9}}
         form = {"manifest": yaml.safe_dump(edited), "apply": "{uid}/{generation}".format(**before["metadata"])}
         form |= {"name": "team-0/acid-0000", "uid": before["metadata"]["uid"]}
-        words = (*(word for word, operation in OPERATIONS.items() if not operation.needed), "now", "delete", "plan")
+        seen = dict.fromkeys((*ACTIONS, "restore", "revert", "confirm"), form["uid"])
+        seen |= dict.fromkeys(("now", "hibernate", "delete", "plan"), "{uid}/{generation}".format(**before["metadata"]))
         there, origin = f"{visitor.origin}/clusters/team-0/acid-0000", {"origin": visitor.origin}
-        answers = {word: page.request.post(f"{there}/{word}", form=form, headers=origin) for word in words}
+        answers = {
+            word: page.request.post(f"{there}/{word}", form=form | {"seen": seen[word]}, headers=origin)
+            for word in seen
+        }
         answers["/new"] = page.request.post(f"{visitor.origin}/new", form=form, headers=origin)
         of_reference = f"{visitor.origin}/postgresqls/team-0/acid-0000"
         answers["update"] = page.request.post(of_reference, data={"spec": {"numberOfInstances": 9}}, headers=origin)

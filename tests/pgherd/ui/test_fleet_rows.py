@@ -77,6 +77,7 @@ def test_one_cause_is_one_line_and_automatic_work_is_listed_separately() -> None
         ("version:<17", ["old"]),
         ("team:payments status:healthy", ["old"]),
         ("status:not-ok version:>=17 typo", ["a-typo", "b-typo"]),
+        ("status:ok", ["fine", "old"]),
         ("version:<nonsense", []),
     ],
 )
@@ -101,6 +102,8 @@ WINDOW = "recreate Pod/x-0 is held back: the next maintenance window opens on Su
         ({"Progressing": ("True", "Blocked", WINDOW)}, ("changing", False)),
         ({"DiskSpace": ("False", "Filling", "x-0 has used over 80 % of its volume")}, ("degraded", True)),
         ({"BackupProved": ("False", "NotProved", "the newest base backup is not proved")}, ("degraded", True)),
+        ({"InSync": ("False", "Differs", "role contractor is a superuser")}, ("degraded", True)),
+        ({"InSync": ("False", "Differs", "work_mem"), "Progressing": ("True", "Updating", "x")}, ("changing", False)),
         ({"Dumped": ("False", "DumpFailed", "that of 01:00 failed")}, ("degraded", True)),
         ({"Dumped": ("False", "NoDump", "the first logical backup is not finished")}, ("healthy", False)),
         ({"Ready": ("False", "NoPrimary", "PostgreSQL does not start: no such library", STUCK)}, ("failed", True)),

@@ -22,10 +22,11 @@ def test_the_restore_command_means_the_same_in_any_shell() -> None:
     chosen = datetime(2026, 7, 1, 12, 5, 9, tzinfo=UTC)
     archive = SimpleNamespace(windows=[SimpleNamespace(start=chosen, end=chosen)], backups=[])
     line = SimpleNamespace(start=chosen, end=chosen, of=lambda _: [])
-    content = dict.fromkeys(("until_now", "gaps", "others", "text", "refusal", "other", "steps", "base", "replay"), "")
+    content = dict.fromkeys(("until_now", "gaps", "others", "text", "refusal", "other", "cost"), "")
     content |= dict.fromkeys(("has_copy", "copy_problem", "is_only_copy", "is_from_copy"), "")
     content |= {"key": Key("shop", "acid-a"), "clock": clock_of("Asia/Tokyo"), "offers": Offers("shop", {})}
     content |= {"conditions": {}, "archive": archive, "line": line, "is_current": True, "chosen": chosen, "name": ""}
+    content |= {"source": None, "name": "acid-b", "notes": ()}
     page = TEMPLATES.get_template("recovery.html").render(content)
     (command,) = re.findall(r"as a command</span> <code>(.*?)</code>", page)
     *words, at = shlex.split(html.unescape(re.sub("<.*?>", "", command)))

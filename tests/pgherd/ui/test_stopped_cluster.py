@@ -54,6 +54,10 @@ async def client(server: Server, stopped: None) -> AsyncIterator[httpx2.AsyncCli
         yield httpx2.AsyncClient(transport=transport, base_url=HERE, headers={"origin": HERE})
 
 
+def hidden_fields(page: str) -> dict[str, str]:
+    return dict(re.findall(r'type="hidden" name="(\w+)" value="([^"]*)"', page))
+
+
 async def spec(server: Server) -> Any:
     return (await server.kube.get(CLUSTER))["spec"]
 
@@ -70,8 +74,14 @@ async def test_the_console_offers_the_start_and_no_operation(
     assert "disabled>Restart now" in restart
     assert f"the cluster {state}; start it first" in restart
 
-    assert 'wide-button">Wake now' in (await client.get(f"{PAGE}/wake")).text
-    assert (await client.post(f"{PAGE}/wake")).status_code == 303
+    assert (await client.post(f"{PAGE}/restart", data=hidden_fields(restart))).status_code == 409
+    for page in ("performance", "performance/advice"):
+        assert f"The cluster {state}" in (await client.get(f"{PAGE}/{page}")).text
+
+    wake = (await client.get(f"{PAGE}/wake")).text
+    assert 'wide-button">Wake now' in wake
+    assert (await client.post(f"{PAGE}/wake", data=hidden_fields(wake) | {"seen": "another"})).status_code == 409
+    assert (await client.post(f"{PAGE}/wake", data=hidden_fields(wake))).status_code == 303
     assert stop_of(NAME, await spec(server)) is None
 
 

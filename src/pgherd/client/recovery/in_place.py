@@ -28,11 +28,12 @@ def restore_arguments(timestamp: RecoveryTime, backup: str = "") -> dict[str, st
     return {"at": at, **({"backup": backup} if backup else {})}
 
 
-def in_place_notes(name: str, when: str) -> tuple[str, ...]:
+def in_place_notes(name: str, when: str, way_back: str = "") -> tuple[str, ...]:
     """Describe what the restore loses and keeps. ``when`` is its time in the user's words."""
+    way_back = way_back or f"pgherd restore {name} --back rolls back to it, --confirm deletes it"
     return (
         f"Writes after {when} will not be in {name}. The replicas will be reinitialized.",
-        f"The primary keeps the current data: pgherd restore {name} --back rolls back to it, --confirm deletes it.",
+        f"The primary keeps the current data: {way_back}.",
         f"Subscriptions will be disabled; pgherd status {name} then lists them, and how to resume them.",
         f"{EMPTY_UNLOGGED} {NEW_SLOTS}",
     )

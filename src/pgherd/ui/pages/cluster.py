@@ -6,10 +6,12 @@ import asyncio
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
+from pgherd.api.operation import Phase
 from pgherd.client.manifests.apply import change
 from pgherd.client.objects import at_path
 from pgherd.client.recovery.expiry import require_temporary
-from pgherd.client.recovery.temporary_clone import expiry_annotations
+from pgherd.client.recovery.previous_data import undecided_copies
+from pgherd.client.recovery.temporary_clone import expiry_annotations, is_writable
 from pgherd.client.transfers.state import read_state
 from pgherd.client.views.overview import find, overview
 from pgherd.client.views.performance import read_incidents
@@ -27,6 +29,7 @@ from pgherd.ui.topology import draw
 from pgherd.ui.transfer_view import Summary, summary
 
 LAST = 3
+POLL = 2.0
 EXTENSION = timedelta(days=1)
 MENU = tuple((action.lower(), kind.menu) for action, kind in KINDS.items() if kind.menu)
 
@@ -37,12 +40,12 @@ async def cluster(request: PageRequest) -> Page:
     seen, history = await asyncio.gather(overview(session, key.name), read_history(session.kube, key))
     moves = await _moves(request)
     closed = next((move.closed for move in moves if move.closed), "")
-    endpoints = [
-        (pooler.name, closed or f"{pooler.pods} pods, read and write", True) for pooler in seen.status.poolers[:1]
-    ]
+    is_read_only = seen.status.standby_data or not is_writable(seen.resource)
+    access = closed or ("read only" if is_read_only else "read and write")
+    endpoints = [(pooler.name, closed or f"{pooler.pods} pods, {access}", True) for pooler in seen.status.poolers[:1]]
     for service in seen.status.services[:2]:
         replicas = service.name.endswith("-repl")
-        endpoints.append((service.name, "read only" if replicas else closed or "read and write", not replicas))
+        endpoints.append((service.name, "read only" if replicas else access, not replicas))
     annotations = seen.resource["metadata"].get("annotations") or {}
     resource = request.console.changes.caches.get(POSTGRESQLS, *key)
     return Page(
@@ -58,6 +61,7 @@ async def cluster(request: PageRequest) -> Page:
             "expires": expiry_of(annotations),
             "lifetime": lifetime_of(annotations),
             "menu": MENU,
+            "undecided": await undecided_copies(session, seen.members),
             "moves": moves,
             "closed": closed,
             "members": seen.members,
@@ -82,7 +86,7 @@ async def extend(request: PageRequest) -> Page:
     until = now + lifetime if lifetime else max(now, expiry_of(present) or now)
     annotations = expiry_annotations(until + EXTENSION, is_ready=lifetime is None)
     await change(request.kube, POSTGRESQLS.at(*request.key), {"metadata": {"annotations": annotations}}, resource)
-    return go_to(address(request.key))
+    return go_to(address(request.key), "The clone is kept for another day.")
 
 
 async def _moves(request: PageRequest) -> list[Summary]:
@@ -97,9 +101,14 @@ async def _moves(request: PageRequest) -> list[Summary]:
 
 async def history(request: PageRequest) -> Page:
     """Every change and incident, the newest first."""
-    await find(request.session, request.key.name)
-    entries = await read_history(request.kube, request.key)
-    may_ask = "sessions" not in (await request.offers()).missing
+    key, requested = request.key, request.query("operation")
+    seen, entries = await asyncio.gather(overview(request.session, key.name), read_history(request.kube, key))
+    unfinished = [one for one in seen.status.operations if one.phase not in (Phase.SUCCEEDED, Phase.FAILED)]
+    if any(one.name == requested for one in unfinished):
+        # No watch reports the progress of an operation.
+        asyncio.get_running_loop().call_later(POLL, request.console.changes.notify, key)
+    offers = await request.offers()
+    may_ask = "sessions" not in offers.missing
     incidents = await read_incidents(request.session, request.key.name) if may_ask else []
     noticed = [entry for entry in entries if entry.noticed]
     pauses = [entry.paused for entry in noticed]
@@ -109,6 +118,9 @@ async def history(request: PageRequest) -> Page:
             "key": request.key,
             "entries": entries[::-1],
             "items": in_order(entries, incidents)[::-1],
+            "operations": [one for one in seen.status.operations if one in unfinished or one.name == requested],
+            "is_untouched": seen.status.generation == 1 and not seen.status.operations,
+            "offers": offers,
             "noticed": noticed,
             "pauses": pauses,
         },

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pgherd.client.recovery.previous_data import reported_by
 from pgherd.client.views.figures import primary_usage
 from pgherd.facts.key import Key
-from pgherd.facts.reports.usage import Usage
+from pgherd.facts.objects.pods import Pod
 from pgherd.kube.resources import PODS
 from pgherd.ui import fleet
 from pgherd.ui.page_request import Page, PageRequest
@@ -22,6 +23,7 @@ async def clusters(request: PageRequest) -> Page:
     fitting = fleet.search(rows, text)
     number = _number(request.query("page"))
     shown, moved = _in_place(request, fitting[(number - 1) * PER_PAGE : number * PER_PAGE], fitting)
+    pods = await _pods(request, rows)
     return Page(
         "clusters.html",
         {
@@ -35,7 +37,8 @@ async def clusters(request: PageRequest) -> Page:
             "found": fitting,
             "shown": shown,
             "moved": moved,
-            "usages": await _usages(request, shown),
+            "usages": {row.path: primary_usage(pods[row.path]) for row in shown if row.path in pods},
+            "undecided": [row for row in rows if any(not one.awaits for one in reported_by(pods.get(row.path, ())))],
             "page": number,
             "pages": max(1, -(-len(fitting) // PER_PAGE)),
             "places": await request.places(),
@@ -44,14 +47,14 @@ async def clusters(request: PageRequest) -> Page:
     )
 
 
-async def _usages(request: PageRequest, rows: Sequence[fleet.Row]) -> dict[str, Usage | None]:
-    """Return size and load by path. They come from the watched pods, so the user must be allowed to list those."""
+async def _pods(request: PageRequest, rows: Sequence[fleet.Row]) -> dict[str, Sequence[Pod]]:
+    """Return the watched pods by their cluster's path, where the user may list them."""
     console, namespaces = request.console, {row.namespace for row in rows}
     visible = await console.permissions.visible(request.person, request.kube, namespaces, SEE_PODS)
     if hidden := sorted(namespaces - visible):
-        request.unread.add("size and load", f"they need the right to {SEE_PODS} in {', '.join(hidden)}")
+        request.unread.add("previous data, size and load", f"they need the right to {SEE_PODS} in {', '.join(hidden)}")
     return {
-        row.path: primary_usage(console.changes.caches.children(PODS, Key(row.namespace, row.name)))
+        row.path: console.changes.caches.children(PODS, Key(row.namespace, row.name))
         for row in rows
         if row.namespace in visible
     }

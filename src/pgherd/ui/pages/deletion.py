@@ -35,7 +35,7 @@ async def delete(request: PageRequest) -> Page:
         mistyped = str(form.get("name", "")).strip() != str(key)
         if not mistyped:
             await delete_confirmed(request.kube, resource, confirmation)
-            return go_to("/")
+            return go_to("/", f"{key} is being deleted.")
     outlook = deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
     content = {"key": key, "outlook": outlook, "confirmation": confirmation, "uid": resource["metadata"]["uid"]}
     content["refusal"] = refusal

@@ -19,12 +19,14 @@ from pgherd.ui import small_charts
 from pgherd.ui.clock import Clock
 from pgherd.ui.load_chart import SPLITS, draw
 from pgherd.ui.page_request import Page, PageRequest, address, go_to
+from pgherd.ui.pages.stopped import unless_stopped
 
 PERIODS = {PERIOD: "30 minutes", 3 * 3600: "3 hours", 24 * 3600: "24 hours"}
 STEPS = ("1", "-1", "60", "-60")
 """Seconds by which the arrow keys move the selected time."""
 
 
+@unless_stopped("Performance")
 async def performance(request: PageRequest) -> Page:
     """Show the causes, the load and the statements, now or at the time ``at``."""
     question, problem = _question(request)
@@ -47,6 +49,7 @@ def view(key: Key, seen: Performance, question: Question, clock: Clock, split: s
     }
 
 
+@unless_stopped("Performance")
 async def statement(request: PageRequest) -> Page:
     """Show the plans, figures and history of the statement ``key``."""
     (question, problem), statement_key = _question(request), request.query("key")
@@ -65,7 +68,7 @@ def _question(request: PageRequest) -> tuple[Question, str]:
         try:
             shift = int(request.query("by")) if request.query("by") in STEPS else 0
             at = request.clock.read(request.query("at")) + timedelta(seconds=shift)
-        except (PgherdError, OverflowError) as error:
+        except PgherdError as error:
             problem = str(error)
     return Question(at, seconds, request.query("member")), problem
 
@@ -88,6 +91,7 @@ def _choices(key: Key, question: Question, split: str) -> dict[str, Any]:
     return {"key": key, "question": question, "periods": PERIODS, "split": split, "link": link, "command": command}
 
 
+@unless_stopped("Performance")
 async def advice(request: PageRequest) -> Page:
     """Show advice and the largest tables. Reading them takes a connection to each database, so the page is not live."""
     care = await read_care(request.session, request.key.name)

@@ -4,15 +4,22 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from datetime import datetime, timedelta
-from typing import Any
+from typing import Any, Final
+from urllib.parse import urlencode
 
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.manifests.yaml_text import dump
+from pgherd.client.objects import Object, at_path, conditions_of
+from pgherd.client.operations import requests
 from pgherd.client.recovery.archive import ArchiveContent, Window, locate_archive
 from pgherd.client.recovery.archive_copy import has_copy
+from pgherd.client.recovery.copies import copy_notes, left_out_notes, without_failing_parameters
+from pgherd.client.recovery.in_place import in_place_notes, restorable_in_place, restore_arguments
 from pgherd.client.recovery.inherited import inherit
+from pgherd.client.recovery.newest_wal import resolve_time
+from pgherd.client.recovery.previous_data import Paragraph
 from pgherd.client.recovery.restore import (
     archive_to_restore,
     require,
@@ -23,29 +30,40 @@ from pgherd.client.recovery.restore import (
     with_other_versions,
 )
 from pgherd.client.recovery.spilo_copy import for_its_image
-from pgherd.client.recovery.temporary_clone import DEFAULT_TTL, clone_manifest, default_clone_name
+from pgherd.client.recovery.temporary_clone import DEFAULT_TTL, clone_manifest, default_clone_name, restore_cost
+from pgherd.client.recovery.timestamps import RecoveryTime
 from pgherd.client.views.overview import find
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
+from pgherd.facts.temporary_clone import expiry_of
+from pgherd.fields.operation_kinds import PAUSE_IMPACT
 from pgherd.ui import fleet
 from pgherd.ui.change_preview import Draft
-from pgherd.ui.page_request import Page, PageRequest
+from pgherd.ui.page_request import Page, PageRequest, address, go_to
 from pgherd.ui.pages.editor import creation
-from pgherd.ui.timeline import NOTHING, base_of, gaps, timeline
+from pgherd.ui.pages.operations import TITLES, Proposal, propose_operation
+from pgherd.ui.timeline import NOTHING, gaps, timeline
 
 SHOWN = 200
+LATEST: Final = "latest"
 SHIFT = re.compile(r"-?\d{1,5}")
-STEPS = (("-1 min", -60), ("-1 s", -1), ("+1 s", 1), ("+1 min", 60))
 
 
 async def recovery(request: PageRequest) -> Page:
     """Show the restorable windows, gaps, base backups and the selected time."""
     resource = await find(request.session, request.key.name)
-    status = resource.get("status") or {}
-    conditions = {condition["type"]: condition for condition in status.get("conditions") or ()}
-    content: dict[str, Any] = {"key": request.key, "conditions": conditions, "problem": "", "archive": None}
-    content["offers"] = await request.offers()
-    first, copy = await asyncio.gather(_first_store(request), _second_store(request, resource))
+    conditions, offers = conditions_of(resource), await request.offers()
+    content: dict[str, Any] = {"key": request.key, "conditions": conditions, "archive": None, "offers": offers}
+    content["source"] = expiry_of(resource["metadata"].get("annotations") or {}) and at_path(
+        resource, ".spec.clone.cluster"
+    )
+    if content["source"]:
+        return Page("recovery.html", content, request.key)
+    # A backup or a switch of the data changes one of these, which makes an earlier listing obsolete.
+    operations = await requests.of_cluster(request.session, request.key.name)
+    phases = tuple((one.metadata.uid, one.status.phase) for one in operations)
+    state = (resource["metadata"]["uid"], conditions.get("BackedUp", {}).get("message"), phases)
+    first, copy = await asyncio.gather(_first_store(request, state), _second_store(request, resource, state))
     problem = str(first) if isinstance(first, PgherdError) else ""
     content |= {"problem": problem, "has_copy": has_copy(resource), "copy_problem": "", "is_only_copy": False}
     if isinstance(copy, PgherdError):
@@ -57,18 +75,20 @@ async def recovery(request: PageRequest) -> Page:
     elif _restorable(copy):
         # Without conditions, no window is extended to the present.
         content |= {**_view(request, copy, {}), "is_only_copy": True}
+    content["name"] = request.query("as") or name_of_copy(request.key.name, "-then")
+    content["notes"] = upgrade_notes(resource, content["archive"]) if content["archive"] else ()
     return Page("recovery.html", content, request.key)
 
 
-async def _first_store(request: PageRequest) -> ArchiveContent | PgherdError:
+async def _first_store(request: PageRequest, state: Hashable) -> ArchiveContent | PgherdError:
     try:
-        return await request.archive()
+        return await request.archive(state)
     except PgherdError as error:
         return error
 
 
-async def _second_store(request: PageRequest, resource: Mapping[str, Any]) -> ArchiveContent | PgherdError:
-    return await request.archive_copy() if has_copy(resource) else NOTHING
+async def _second_store(request: PageRequest, resource: Object, state: Hashable) -> ArchiveContent | PgherdError:
+    return await request.archive_copy(state) if has_copy(resource) else NOTHING
 
 
 def _restorable(store: ArchiveContent) -> list[ArchiveContent]:
@@ -78,8 +98,8 @@ def _restorable(store: ArchiveContent) -> list[ArchiveContent]:
 
 def _of_walg(request: PageRequest, archive: ArchiveContent) -> str:
     """Describe an archive that WAL-G manages."""
-    newest = f", the newest of {request.clock.minute(request.clock.read(archive.backups[-1]['finished']))}"
-    found = f"WAL-G has {len(archive.backups)} base backups{newest if archive.backups else ''}"
+    times = [request.clock.minute(datetime.fromisoformat(backup["finished"])) for backup in archive.backups]
+    found = f"WAL-G has {len(times)} base backups{f', the newest of {times[-1]}' if times else ''}"
     return f"{found}. The restorable time range is unknown; only pgherd's own image reports it."
 
 
@@ -93,6 +113,7 @@ def _view(
     """
     clock = request.clock
     chosen, refusal = _requested_time(request)
+    is_read = chosen is not None
     works = all(conditions.get(kind, {}).get("status") == "True" for kind in ("Ready", "Archiving"))
     archives = _restorable(current)
     archive = locate_archive(current, chosen) if chosen else current
@@ -104,7 +125,7 @@ def _view(
     is_from_copy = bool(chosen and not refusal and _refusal(chosen, in_first))
     chosen = chosen or (windows[-1].end.replace(microsecond=0) if windows else None)
     second = locate_archive(copy, chosen) if chosen else copy
-    base = base_of(second if is_from_copy else archive, chosen) if chosen else None
+    cost = restore_cost(second if is_from_copy else archive, chosen) if chosen else None
     return {
         "archive": archive,
         "others": [content for content in archives if content is not archive],
@@ -112,16 +133,13 @@ def _view(
         "is_from_copy": is_from_copy,
         "is_current": archive is current,
         "chosen": chosen,
-        "text": request.query("at") if refusal else "",
+        "text": request.query("at") if request.query("at") == LATEST or (refusal and not is_read) else "",
         "refusal": refusal,
-        "steps": [(label, clock.written(chosen + timedelta(seconds=by))) for label, by in STEPS] if chosen else [],
         "other": _other(chosen) if chosen and clock.is_ambiguous(chosen) else None,
-        "base": base,
-        "replay": chosen - base if base and chosen else None,
+        "cost": cost,
         "line": timeline(archive, windows, chosen, clock, second),
         "until_now": until_now,
         "gaps": gaps(stored),
-        "name": request.query("as") or name_of_copy(request.key.name, "-then"),
     }
 
 
@@ -131,7 +149,7 @@ def _requested_time(request: PageRequest) -> tuple[datetime | None, str]:
     # The arrow keys shift the time that was typed.
     seconds = int(shift) if SHIFT.fullmatch(shift) else 0
     try:
-        return (request.clock.read(text) + timedelta(seconds=seconds) if text else None), ""
+        return (None if text in ("", LATEST) else request.clock.read(text) + timedelta(seconds=seconds)), ""
     except PgherdError as error:
         return None, str(error)
 
@@ -141,7 +159,7 @@ def _refusal(target_time: datetime, windows: Sequence[Window]) -> str:
     try:
         require(target_time, windows)
     except PgherdError as error:
-        return str(error)
+        return str(error).replace(f"--at {LATEST}", f"the word {LATEST}")
     return ""
 
 
@@ -153,22 +171,53 @@ def _other(target_time: datetime) -> datetime:
 
 
 async def restore(request: PageRequest) -> Page:
-    """Show the plan for a new cluster or a temporary clone at the selected time."""
+    """Show the plan of a restore to the typed time: in a new cluster, in a temporary clone, or in place."""
     form = await request.http.form()
-    target_time, name = datetime.fromisoformat(str(form["moment"])), str(form.get("as", "")).strip()
-    content = await archive_to_restore(request.session, request.key.name, target_time)
-    resource = with_archived_version(await find(request.session, request.key.name), content)
-    usual = name_of_copy(request.key.name, "-then")
-    if "look" in form:
-        chosen = default_clone_name(request.key.name) if name in ("", usual) else name
-        manifest = clone_manifest(resource, target_time, chosen, request.clock.now + DEFAULT_TTL, content.location)
+    text, name = str(form.get("at", "")).strip(), str(form.get("as", "")).strip()
+    try:
+        timestamp: RecoveryTime = LATEST if text == LATEST else request.clock.read(text)
+    except PgherdError:
+        return go_to(address(request.key, f"/recovery?{urlencode({'at': text or 'none', 'as': name})}"))
+    if form.get("how") == "in place":
+        return await _in_place(request, timestamp)
+    return await _beside(request, timestamp, name, is_temporary=form.get("how") == "temporary")
+
+
+async def _beside(request: PageRequest, timestamp: RecoveryTime, name: str, *, is_temporary: bool) -> Page:
+    session, source = request.session, request.key.name
+    timestamp = await resolve_time(session, source, timestamp)
+    content = await archive_to_restore(session, source, timestamp)
+    resource, left_out = await without_failing_parameters(session, await find(session, source))
+    resource, usual = with_archived_version(resource, content), name_of_copy(source, "-then")
+    if is_temporary:
+        chosen = default_clone_name(source) if name in ("", usual) else name
+        manifest = clone_manifest(resource, timestamp, chosen, request.clock.now + DEFAULT_TTL, content.location)
     else:
-        manifest = restore_manifest(resource, target_time, name or usual, content.location)
-    manifest = await inherit(request.session, manifest, resource)
-    manifest = await for_its_image(request.session, manifest, request.key.name)
-    draft = Draft(dump(manifest), manifest)
+        manifest = restore_manifest(resource, timestamp, name or usual, content.location)
+    manifest = await for_its_image(session, await inherit(session, manifest, resource), source)
+    notes = (*upgrade_notes(manifest, content), *left_out_notes(resource, left_out), *copy_notes(manifest))
     key = Key(request.key.namespace, manifest["metadata"]["name"])
-    return await creation(request, key, manifest, draft, upgrade_notes(manifest, content))
+    return await creation(request, key, manifest, Draft(dump(manifest), manifest), notes)
+
+
+async def _in_place(request: PageRequest, timestamp: RecoveryTime) -> Page:
+    session, name, clock = request.session, request.key.name, request.clock
+    _, failing = await without_failing_parameters(session, await find(session, name))
+    timestamp = await restorable_in_place(session, name, timestamp)
+    when = clock.written(timestamp, exact=True) if isinstance(timestamp, datetime) else "the end of the archive"
+    arguments = restore_arguments(timestamp)
+    proposal = Proposal(
+        "restore",
+        TITLES["Restore"],
+        f"Clients can work until the restored data is ready. {PAUSE_IMPACT}",
+        ["pgherd", "restore", name, "--in-place", "--at", arguments["at"]],
+        sent=arguments,
+        subject=f"to {when}",
+        paragraphs=[Paragraph(note) for note in in_place_notes(name, when, "Overview then offers to roll back to it")],
+        refusal=f"PostgreSQL does not start with {', '.join(failing)}. To fix: edit the manifest" if failing else "",
+        is_destructive=True,
+    )
+    return await propose_operation(request, "Restore", proposal)
 
 
 async def all_recoveries(request: PageRequest) -> Page:

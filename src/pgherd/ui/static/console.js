@@ -71,7 +71,12 @@ document.addEventListener("keydown", (event) => {
   if (event.target.id !== "at" || !["ArrowUp", "ArrowDown"].includes(event.key)) return;
   event.preventDefault();
   const by = (event.key === "ArrowUp" ? 1 : -1) * (event.shiftKey ? 60 : 1);
-  location.search = new URLSearchParams({ at: event.target.value, by });
+  location.search = new URLSearchParams([...new FormData(event.target.form), ["by", by]]);
+});
+
+// These details describe the time that was last shown, not the one that is being typed.
+document.getElementById("at")?.addEventListener("input", () => {
+  document.querySelectorAll("#moment-utc, #cost").forEach((part) => { part.style.visibility = "hidden"; });
 });
 
 // A page without HTTPS has no clipboard API. If the older command fails too, the text stays selected.
@@ -111,7 +116,7 @@ document.addEventListener("click", (event) => {
 
 // Do not leave a password on an unattended screen.
 const secret = document.querySelector("[data-secret]");
-if (secret) setTimeout(() => { secret.textContent = "hidden again"; }, 60000);
+if (secret) setTimeout(() => secret.parentElement.remove(), 60000);
 
 // Scroll to the newest log line while "follow" is ticked, and limit the number of lines.
 const lines = document.getElementById("lines");

@@ -139,7 +139,7 @@ async def stored_backups(request: PageRequest) -> Any:
     if request.http.path_params["uid"] != metadata["uid"]:
         raise NotFound("no pod can read the archive of a deleted cluster", code=404)
     session = request.session_in(metadata["namespace"])
-    content = await request.console.archives.content(request.person.key, session, metadata["name"])
+    content = await request.console.archives.content(request.person.key, session, metadata["name"], state=None)
     return [base_backup(backup) for backup in content.backups]
 
 

@@ -29,6 +29,13 @@ FROM generate_series(10, 60) AS a, generate_series(10, 60) AS b, unnest(ARRAY[''
 MISSED_CODES = "SELECT count(*) FROM codes AS c WHERE (SELECT count(*) FROM codes WHERE code = c.code) <> 1"
 REPEATED_CODES = "INSERT INTO codes SELECT code FROM codes WHERE code ~ '27$' ON CONFLICT DO NOTHING"
 """Adds no row, unless the primary key is out of order."""
+# The second part gives envdir's absolute paths the pod's root, which a container would do.
+REMOVE_OWN_PROGRAMS = """
+cd "${PGHERD_POD_ROOT:?}" && rm scripts/job.sh && cd usr/bin &&
+rm -f pgarchive read-archive request-backup &&
+sed -i 's|"$1"/\\*|"$PGHERD_POD_ROOT${1#$PGHERD_POD_ROOT}"/*|' envdir
+"""
+"""Leaves only Spilo's programs in a pod of localkube."""
 _SETTINGS = {"shared_preload_libraries": "pg_stat_statements", "wal_level": "hot_standby", "wal_log_hints": "on"}
 
 

@@ -12,17 +12,11 @@ from pgherd.facts.volumes.volume_layout import VolumeLayout
 from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import eventually, platform
+from tests.support.servers.spilo import REMOVE_OWN_PROGRAMS
 from tests.system.e2e.commands import done
 
 __all__ = ["kubectl_path"]
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes", "folders")]
-
-# The second part gives envdir's absolute paths the pod's root, which a container would do.
-ONLY_SPILOS_PROGRAMS = """
-cd "${PGHERD_POD_ROOT:?}" && rm scripts/job.sh && cd usr/bin &&
-rm -f pgarchive read-archive request-backup &&
-sed -i 's|"$1"/\\*|"$PGHERD_POD_ROOT${1#$PGHERD_POD_ROOT}"/*|' envdir
-"""
 
 
 def test_a_cluster_is_previewed_and_restored(kubectl_path: Path, tmp_path: Path) -> None:
@@ -34,7 +28,7 @@ def test_a_cluster_is_previewed_and_restored(kubectl_path: Path, tmp_path: Path)
         source.wait_settled(members=1)
         eventually(lambda: source.condition("BackedUp").get("status") == "True", "a backup exists")
         kubectl = Kubectl(kubectl_path, place.kubeconfig, tmp_path, place.api.namespace)
-        kubectl("exec", f"{source.name}-0", "--", "sh", "-c", ONLY_SPILOS_PROGRAMS)
+        kubectl("exec", f"{source.name}-0", "--", "sh", "-c", REMOVE_OWN_PROGRAMS)
         with source.connect() as session:
             session.execute("CREATE EXTENSION hstore; CREATE TABLE orders (id text PRIMARY KEY)")
             session.execute("INSERT INTO orders VALUES ('42')")
