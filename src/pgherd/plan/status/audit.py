@@ -38,8 +38,8 @@ from pgherd.plan.volumes.disk_space import is_shared
 from pgjobs.keys import RENEW_AFTER
 from pgjobs.values import parse_time
 
-STEP = 0.05
-"""Share of the request, or of a larger use, by which a use must change to be recorded again."""
+STEP, LEAST_STEP = 0.05, 32 * 2**20
+"""Share of the request or of a larger use, and bytes, by which a use must change to be recorded again."""
 LISTED = 50
 """Superusers that the status names."""
 
@@ -159,7 +159,8 @@ def _use(uses: Iterable[Use], stored: Use) -> _Reading[Use]:
     is_whole = all(one.used_bytes is not None for one in members)
     if use.used_bytes is None or stored.used_bytes is None or use.requested_bytes != stored.requested_bytes:
         return _Reading(use, is_whole)
-    is_near = abs(use.used_bytes - stored.used_bytes) < STEP * max(stored.requested_bytes or 0, stored.used_bytes)
+    step = max(STEP * max(stored.requested_bytes or 0, stored.used_bytes), LEAST_STEP)
+    is_near = abs(use.used_bytes - stored.used_bytes) < step
     return _Reading(stored if is_near else use, is_whole)
 
 
