@@ -62,6 +62,8 @@ def _differences(facts: StatusFacts, ctx: Context, now: datetime) -> Iterator[st
     yield from (str(item) for item in _blocked_repairs(facts) if item.because not in unreadable)
     if observed.last_catalogs is not None:
         yield from catalog_differences(ctx, observed.last_catalogs)
+    # A temporary clone has the roles of its source, whose manifest declares them.
+    if observed.last_catalogs is not None and not observed.is_temporary_clone:
         yield from risks(ctx, observed.last_catalogs, now)
     if isinstance(observed.patroni, PatroniCluster) and not isinstance(observed.patroni.dynamic, Unknown):
         known = managed_keys(ctx) | dropped_keys(observed, ctx)

@@ -16,6 +16,7 @@ from pgherd.fields.audit import Audit, Expiring, Expiry, Use, audit_in
 from pgherd.plan.planner import plan_cluster
 from pgherd.plan.status.derive import derive_status, same
 from pgherd.planning.passes import PlannedPass
+from pgjobs.keys import CLONE_UNTIL
 from tests.pgherd.plan.claims import bound_claim
 from tests.pgherd.plan.statuses import NOW, told
 from tests.pgherd.plan.worlds import LEADER, REPLICA, One, make_cluster, seeing
@@ -147,3 +148,10 @@ def test_a_superuser_counts_only_if_all_sources_of_roles_were_read() -> None:
     stored = status(LEADER, seen={**seen, "teams": Teams(troubles=("no answer",))})
     assert row(stored)["UNDECLARED-SUPERUSERS"] == "unknown"
     assert "contractor" not in told(stored)["InSync"]
+
+
+def test_a_temporary_clone_lists_the_superusers_of_its_source_without_a_warning() -> None:
+    seen = {"last_catalogs": replace(CATALOGS, powerful_roles=frozenset({"postgres", "zalando"}))}
+    stored = status(LEADER, seen=seen, extra=[], metadata={"annotations": {CLONE_UNTIL: "2999-01-01T00:00:00Z"}})
+    assert row(stored)["UNDECLARED-SUPERUSERS"] == "zalando"
+    assert "zalando" not in told(stored)["InSync"]
