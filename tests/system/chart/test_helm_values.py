@@ -11,6 +11,7 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
+from pgherd.api.configuration.compat import option_warnings
 from pgherd.api.configuration.configmap import base_type, parse_configmap
 from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
@@ -270,7 +271,9 @@ def test_the_operator_is_configured_as_before(helm: Helm, tmp_path: Path, name: 
     ours = parse_configmap(written["data"]) if flat else parse_operator_configuration(written)
     theirs = as_the_reference(OLD_VALUES[name], flat=flat)
     differing = {path for path in all_options() if value_of(ours, path) != value_of(theirs, path)}
-    assert differing <= NAMED
+    assert differing <= NAMED | {"timeouts.ready_wait_interval"}, "neither operator reads that option"
+    unwritten = [str(fault) for fault in option_warnings(ours) if fault.path.startswith(("timeouts.", "debug."))]
+    assert unwritten == [], "the user has written none of these"
     assert value_of(ours, "kubernetes.pod_priority_class_name") == (f"{release}-pod" if flat else "")
     (deployment,) = [one for one in rendered if one["kind"] == "Deployment"]
     assert deployment["spec"]["selector"]["matchLabels"] == {
