@@ -221,3 +221,19 @@ def test_owners_from_other_sources_cause_no_warning() -> None:
     config = parse_configmap({"infrastructure_roles_secret_name": "roles"})
     assert warnings(minimal(databases={"foo": "stranger"}), config) == []
     assert warnings(minimal(preparedDatabases={"a": {}}, databases={"foo": "a_owner"}), CONFIG) == []
+
+
+@pytest.mark.parametrize(
+    ("schema", "settings", "is_warned"),
+    [
+        ("public", {}, True),
+        ("data", {}, False),
+        ("pg_catalog", {}, False),
+        ("public", {"search_path": "public"}, False),
+    ],
+)
+def test_an_extension_outside_the_search_path(schema: str, settings: dict[str, str], is_warned: bool) -> None:
+    prepared = {"prod": {"defaultUsers": True, "extensions": {"unaccent": schema}}}
+    ctx = context(minimal(preparedDatabases=prepared, userOptions={"prod_owner_user": {"settings": settings}}))
+    said = [one.message for one in advice(ctx) if one.reason == "SchemaNotSearched"]
+    assert ["extensions.unaccent" in text and "choose data" in text for text in said] == [True] * is_warned

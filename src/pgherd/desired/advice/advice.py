@@ -22,6 +22,7 @@ _SOURCES: tuple[Callable[[Context], Iterator[FieldWarning]], ...] = (
     databases.rotation,
     databases.line_ends,
     databases.prepared,
+    databases.extension_schemas,
     databases.options,
     databases.certificates,
     databases.streams,

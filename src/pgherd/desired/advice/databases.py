@@ -15,12 +15,14 @@ from pgherd.desired.databases.client_certificates import client_certificates
 from pgherd.desired.databases.databases import locale_of, unsupported
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.databases.removal import named_databases
+from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.databases.secrets import role_secrets, roles_without_secret
 from pgherd.desired.databases.user_options import password_sources, skipped_user_options
 from pgherd.desired.poolers.known_settings import KNOWN_SETTINGS
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, pooler_user_refused, poolers, reserved
 from pgherd.desired.tenants.checks import consent_faults
 from pgherd.errors import Fault
+from pgherd.facts.databases.catalogs import SEARCH_PATH, setting_values
 from pgherd.facts.secret import Secret
 from pgherd.fields.paths import path_of, shown
 from pgherd.fields.suggestions import nearest
@@ -83,6 +85,22 @@ def prepared(ctx: Context) -> Iterator[FieldWarning]:
             if database.secret_namespace:
                 path, fix = f"{database.source}.secretNamespace", "set the option enable_cross_namespace_secret"
                 yield FieldWarning("NamespaceIgnored", Fault(path, "is ignored", fix))
+
+
+def extension_schemas(ctx: Context) -> Iterator[FieldWarning]:
+    """Warn if the owner's login cannot call an extension's functions by name. Its search path lacks ``public``."""
+    for database in prepared_databases(ctx).databases:
+        owner = desired_roles(ctx).roles.get(f"{database.roles.owner}_user") if database.roles.logins else None
+        if owner is None or not database.schemas:
+            continue
+        settings = {name.lower(): value for name, value in owner.settings.items()}
+        searched = {"pg_catalog", *setting_values(SEARCH_PATH, settings.get(SEARCH_PATH, ""))}
+        for extension, schema in database.extensions:
+            if schema not in searched:
+                path = path_of(("spec", "preparedDatabases", database.name, "extensions", extension))
+                problem = f"is not in the search path of {owner.name}, which finds the extension only with its schema"
+                fix = f"choose {database.schemas[0].name}, or add it to search_path in spec.userOptions"
+                yield FieldWarning("SchemaNotSearched", Fault(path, problem, fix, shown(schema)))
 
 
 def streams(ctx: Context) -> Iterator[FieldWarning]:
