@@ -25,14 +25,14 @@ import yaml
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from pgdiagnosis.frames import merged, trimmed
-from pgherd_instance.sampler.server import APPLICATION
 from pgherd_instance.sampler.store import DAY, RETENTION, Store
+from pgjobs.log_records import SAMPLER
 from tests.pgherd_instance.sampler.plants import LOOKUP, RENAME, SCHEMA
 from tests.pgherd_instance.sampler.shops import Shop, running_shop
 from tests.support.host.polling import eventually
 
 BUSY_STATEMENTS = 40
-SESSION = f"SELECT max(pid) FROM pg_stat_activity WHERE application_name = '{APPLICATION}' AND datname = 'postgres'"
+SESSION = f"SELECT max(pid) FROM pg_stat_activity WHERE application_name = '{SAMPLER}' AND datname = 'postgres'"
 
 
 def cpu_seconds(pid: int) -> float:

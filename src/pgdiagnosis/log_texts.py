@@ -18,6 +18,7 @@ from pgdiagnosis.log_phrases import DETAILS, HINTS, INNER_FRAMES, MESSAGES, OTHE
 from pgdiagnosis.scrubbing import scrub
 from pgdiagnosis.sql_tokens import Kind
 from pgdiagnosis.sql_values import classified
+from pgjobs.log_records import Record, is_command
 
 WITHHELD = "[withheld]"
 CONSTANT = "?"
@@ -53,8 +54,6 @@ _TEXT_RECORD = re.compile(r"(.*?(?<!\S)([A-Z]{3,9}\d?|(?=\S{0,9}[^\x00-\x7f])[^\
 """A record in the format ``stderr``, in any language. Patroni puts only one space after its level."""
 _LABELS = {"DETAIL": "detail", "HINT": "hint", "CONTEXT": "context", "QUERY": "statement", "STATEMENT": "statement"}
 
-Record = Mapping[str, object]
-
 
 def masked(record: Record, *, with_statements: bool = True) -> dict[str, object]:
     """Return a record with the keys of ``jsonlog`` without its values.
@@ -69,6 +68,9 @@ def masked(record: Record, *, with_statements: bool = True) -> dict[str, object]
         safe["context"] = _context(texts["context"])
     if process in _WITHOUT_SQL:
         safe |= {name: scrub(texts[name]) for name in ("message", "detail", "hint") if name in texts}
+    elif is_command(record):
+        safe["message"] = texts["message"]
+        safe |= {name: WITHHELD for name in ("detail", "hint") if name in texts}
     elif is_raised:
         safe |= {name: WITHHELD for name in ("message", "detail", "hint") if name in texts}
     else:

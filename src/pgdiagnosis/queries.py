@@ -44,6 +44,18 @@ SELECT coalesce(json_agg(s ORDER BY state_age DESC), '[]') FROM (
 """
 """Active sessions and their blockers. ``pg_blocking_pids`` locks the whole lock table, hence the limit."""
 
+CLIENTS = f"""
+WITH activity AS MATERIALIZED (
+    SELECT * FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND backend_type = 'client backend'),
+waiters AS MATERIALIZED (
+    SELECT pid, pg_blocking_pids(pid) AS blocked_by
+    FROM (SELECT pid FROM activity WHERE wait_event_type = 'Lock' ORDER BY state_change LIMIT 32) AS longest)
+SELECT coalesce(json_agg(json_build_array(address, s) ORDER BY state = 'idle', transaction_age DESC, pid), '[]') FROM (
+    SELECT {_SESSION}, coalesce(blocked_by[1:8], '{{}}') AS blocked_by, coalesce(host(client_addr), '') AS address
+    FROM activity AS a LEFT JOIN waiters USING (pid)) AS s
+"""
+"""All client sessions, as pairs of an address and a session."""
+
 SERVER = f"""
 SELECT json_build_object(
     'primary', NOT pg_is_in_recovery(),

@@ -6,17 +6,16 @@ import contextlib
 import csv
 import re
 from collections import deque
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from itertools import dropwhile
 
+from pgjobs.log_records import FEWEST_COLUMNS, SEVERITIES, Record, as_text, from_row, with_routine
 from pgjobs.queries import LogArguments, LogExcerpt
 from pgjobs.values import parse_time
 
 PIECE = 4 << 20
 """Number of bytes that are read first from the end of the log."""
-SEVERITIES = ("DEBUG", "INFO", "NOTICE", "LOG", "WARNING", "ERROR", "FATAL", "PANIC")
 
-_TIME, _ROLE, _DATABASE, _PID, _SEVERITY, _MESSAGE, _DETAIL, _HINT = 0, 1, 2, 3, 11, 13, 14, 15
 _START_OF_RECORD = re.compile(r"\d{4}-\d\d-\d\d [\d:.]+ [^,\s]+,")
 _LONGEST_FIELD = 1 << 30
 
@@ -27,18 +26,22 @@ class Search:
     def __init__(self, arguments: LogArguments) -> None:
         self._arguments = arguments
         self._lesser = SEVERITIES[: SEVERITIES.index(arguments.severity)] if arguments.severity else ()
-        self._kept: deque[str] = deque(maxlen=arguments.lines)
-        self._matches = self._plain_lines = self._undated = 0
+        self._kept: deque[Record | str] = deque(maxlen=arguments.lines)
+        self._matches = self._plain_lines = self._undated = self._routine = 0
         self._oldest = ""
 
     def add_csv(self, lines: Iterable[str], *, is_cut: bool) -> None:
         """Add a CSV file. If it ``is_cut``, it may begin within a record."""
         if is_cut:
             lines = dropwhile(lambda line: not _START_OF_RECORD.match(line), lines)
-        for row in _rows(lines):
-            self._oldest = self._oldest or row[_TIME]
-            if self._is_match(row):
-                self._keep(_text(row))
+        for record, is_routine in with_routine(_records(lines), self._arguments.superuser):
+            self._oldest = self._oldest or str(record.get("timestamp", ""))
+            if not self._is_match(record):
+                continue
+            if is_routine and self._arguments.hides_routine:
+                self._routine += 1
+            else:
+                self._keep(record)
 
     def add_plain(self, lines: Iterable[str]) -> None:
         """Add what the server wrote to standard error. These lines have no fields, so no filter matches them."""
@@ -50,23 +53,24 @@ class Search:
 
     def excerpt(self, *, has_read_all: bool) -> LogExcerpt:
         return LogExcerpt(
-            records=list(self._kept),
+            records=[one if isinstance(one, str) else as_text(one) for one in self._kept],
             has_earlier=self._matches > len(self._kept),
             is_complete=has_read_all or bool(self._is_too_old(self._oldest)),
             oldest=self._oldest,
             plain_lines=self._plain_lines,
             undated=self._undated,
+            routine=self._routine,
         )
 
-    def _keep(self, record: str) -> None:
+    def _keep(self, record: Record | str) -> None:
         self._kept.append(record)
         self._matches += 1
 
-    def _is_match(self, row: Sequence[str]) -> bool:
+    def _is_match(self, record: Record) -> bool:
         """A record whose time or severity is not understood matches, so that a filter never hides it by mistake."""
-        if row[_SEVERITY] in self._lesser or self._arguments.role not in ("", row[_ROLE]):
+        if record.get("error_severity") in self._lesser or self._arguments.role not in ("", record.get("user")):
             return False
-        is_too_old = self._is_too_old(row[_TIME])
+        is_too_old = self._is_too_old(str(record.get("timestamp", "")))
         if is_too_old is None:
             self._undated += 1
         return not is_too_old
@@ -80,16 +84,10 @@ class Search:
         return time.timestamp() < self._arguments.since if time else None
 
 
-def _rows(lines: Iterable[str]) -> Iterator[Sequence[str]]:
-    """Yield the complete rows. A crash can leave null bytes in a file."""
+def _records(lines: Iterable[str]) -> Iterator[Record]:
+    """Yield the complete records. A crash can leave null bytes in a file."""
     # With Python's default limit, a long statement would hide all records after it.
     csv.field_size_limit(_LONGEST_FIELD)
+    rows = csv.reader(line.replace("\0", "") for line in lines)
     with contextlib.suppress(csv.Error):
-        yield from (row for row in csv.reader(line.replace("\0", "") for line in lines) if len(row) > _HINT)
-
-
-def _text(row: Sequence[str]) -> str:
-    session = f" {row[_ROLE]}@{row[_DATABASE]}" if row[_ROLE] else ""
-    lines = [f"{row[_TIME]} [{row[_PID]}]{session} {row[_SEVERITY]}:  {row[_MESSAGE]}"]
-    lines += (f"\t{title}:  {row[at]}" for title, at in (("DETAIL", _DETAIL), ("HINT", _HINT)) if row[at])
-    return "\n".join(lines)
+        yield from (from_row(row) for row in rows if len(row) >= FEWEST_COLUMNS)

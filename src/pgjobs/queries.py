@@ -17,6 +17,9 @@ class LogArguments(Struct, frozen=True, kw_only=True, omit_defaults=True):
     role: str = ""
     severity: str = ""
     """The lowest severity, in capitals."""
+    hides_routine: bool = False
+    """True to leave out the routine records of pgherd's programs, which log in as ``superuser``."""
+    superuser: str = "postgres"
 
     @property
     def has_filter(self) -> bool:
@@ -37,6 +40,8 @@ class LogExcerpt(Struct, frozen=True, kw_only=True):
     """The number of lines that were left out because they have no fields to filter by."""
     undated: int
     """The number of records that were taken as matches although their time zone is unknown."""
+    routine: int = 0
+    """The number of matching records that were left out because they are routine."""
 
 
 class SamplesArguments(Struct, frozen=True, kw_only=True, omit_defaults=True):

@@ -39,7 +39,7 @@ GROUPS = {
     "Everyday": "up create get status psql connect plan apply logs console",
     "Change": "set scale wait upgrade rehearse migrate now hibernate wake delete",
     "Back up and copy": "backup backups restore clone recover dump load import export",
-    "Investigate": "why history slow advise report doctor",
+    "Investigate": "why history slow sessions advise report doctor",
     "Operate": "switchover failover restart reload rebuild move pause resume promote demote cancel terminate",
     "Log in": "password login rotate",
     "Set up": "validate explain render schema crd config helm-values run version down local",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import secrets
 from collections.abc import Sequence
 
@@ -11,6 +12,8 @@ from pgherd.errors import PgherdError
 from pgherd.kube.execute import Command, attended, execute
 from pgherd.kube.resources import PODS
 from pgjobs.session_options import USUAL_ISOLATION
+
+LONGEST_AUTHOR = 46
 
 
 def conninfo(database: str) -> str:
@@ -23,9 +26,16 @@ def conninfo(database: str) -> str:
     return f"dbname='{escaped}'"
 
 
-def application_name() -> str:
-    """A name by which one session is found in ``pg_stat_activity``."""
-    return f"pgherd psql {secrets.token_hex(4)}"
+def application_name(author: str | None = None) -> str:
+    """A name by which one session is found in ``pg_stat_activity``. With an ``author``, it is that of a user's psql.
+
+    PostgreSQL keeps 63 characters of ASCII. A long name loses its beginning, which the users of a provider share.
+    """
+    mark = secrets.token_hex(4)
+    if author is None:
+        return f"pgherd query {mark}"
+    name = re.sub(r"[^\w@.:/+= -]", "?", author, flags=re.ASCII)
+    return f"psql {mark} by {name if len(name) <= LONGEST_AUTHOR else '...' + name[3 - LONGEST_AUTHOR :]}"
 
 
 def ending(superuser: str, name: str) -> list[str]:

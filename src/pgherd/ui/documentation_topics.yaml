@@ -8,6 +8,7 @@ access#teams: human users, groups, ldap oauth pam directory, developers access
 access#log-in-as-yourself: personal temporary credentials, audit who, short-lived login
 access#rotate-a-password: change reset password, credentials rotation, leaked, vault external secrets
 applications: gitea synapse mlflow jupyterhub unleash, self-hosted software
+audit: pgaudit audit trail, who changed deleted a row, search filter logs by role or time
 availability: ha, automatic failover, how many replicas, patroni leader election
 availability#replication-modes: synchronous asynchronous sync replication, quorum, zero data loss, rpo, durability
 availability#survive-the-loss-of-a-zone: multi-az, anti-affinity, topology spread, different nodes, autoscaling hpa
@@ -62,6 +63,7 @@ databases#sql-at-creation: init script initdb bootstrap seed data, run sql on st
 dumps#save-a-database: download local copy to laptop
 dumps#load-a-dump: upload .sql file, pg_restore sample data
 debezium: cdc kafka logical replication decoding slot publication, wal_level, stream changes
+disk-space: pg_repack, shrink a bloated table, reclaim space after delete, vacuum full
 drivers: django rails spring hibernate sqlalchemy prisma node go java python orm, self-signed certificate in chain
 drivers#verify-the-server: enable tls ssl, encryption in transit, sslmode verify-full, ca, cert-manager, own custom certificate, x509 signed by unknown authority
 drivers#client-certificates: mtls mutual tls, certificate authentication

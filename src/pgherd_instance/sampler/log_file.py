@@ -13,21 +13,13 @@ import re
 from pathlib import Path
 
 from pgherd_instance.system import whole_files
+from pgjobs.log_records import FEWEST_COLUMNS, Record, from_row
 
 PIECE = 1 << 20
 """Bytes read at once. This bounds the sampler's CPU time while the log is flooded."""
 BACKLOG = 16 * PIECE
 """If more bytes than this are unread, they are skipped."""
-COLUMNS = (
-    "timestamp", "user", "dbname", "pid", "remote_host", "session_id", "line_num", "ps", "session_start", "vxid",
-    "txid", "error_severity", "state_code", "message", "detail", "hint", "internal_query", "internal_position",
-    "context", "statement", "cursor_position", "location", "application_name", "backend_type", "leader_pid", "query_id",
-)  # fmt: skip
-"""PostgreSQL 12 lacks the last three, and 13 the last two."""
-_NUMBERS = frozenset({"pid", "line_num", "txid", "internal_position", "cursor_position", "leader_pid", "query_id"})
 _RECORD_START = re.compile(rb"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} [^\s,]+,", re.MULTILINE)
-
-Record = dict[str, str | int]
 
 
 class LogFile:
@@ -55,9 +47,9 @@ class LogFile:
         except OSError:
             return []
         rows = csv.reader(io.StringIO(piece.decode(errors="replace").replace("\0", ""), newline=""))
-        records = []
+        records: list[Record] = []
         with contextlib.suppress(csv.Error):
-            records += [_record(row) for row in rows if len(row) > COLUMNS.index("application_name")]
+            records += [from_row(row) for row in rows if len(row) >= FEWEST_COLUMNS]
         return records
 
     def save(self) -> None:
@@ -118,15 +110,3 @@ def _end_of_records(data: bytes, start: int) -> int:
             return line_break + 1
         end = line_break
     return start
-
-
-def _record(row: list[str]) -> Record:
-    record: Record = {
-        name: int(value) if name in _NUMBERS and value.removeprefix("-").isdecimal() else value
-        for name, value in zip(COLUMNS, row, strict=False)
-        if value and (name, value) != ("state_code", "00000")
-    }
-    host, _, port = str(record.get("remote_host", "")).rpartition(":")
-    if port.isdecimal():
-        record |= {"remote_host": host, "remote_port": int(port)}
-    return record

@@ -1,6 +1,8 @@
 """Writes PostgreSQL's log to standard output as JSON without row values, and extracts the events for a diagnosis.
 
 PostgreSQL never writes to the pipe itself. If the container runtime stops reading, only this thread waits.
+
+The logins of pgherd's programs through the pod's socket stay only in the files. Their other routine records are marked.
 """
 
 from __future__ import annotations
@@ -9,7 +11,7 @@ import re
 import threading
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from textwrap import shorten
@@ -19,13 +21,15 @@ import msgspec
 
 from pgdiagnosis import log_texts
 from pgdiagnosis.causes import Change
+from pgdiagnosis.own_statements import SUPERUSER
 from pgdiagnosis.sql_text import normalized
 from pgherd_instance.sampler import files
-from pgherd_instance.sampler.log_file import LogFile, Record
+from pgherd_instance.sampler.log_file import LogFile
+from pgjobs.log_records import ROUTINE, SOCKET, Record, application, is_command, is_connection, with_routine
 
 INTERVAL = 1.0
 MOST_LINES = 500
-"""Lines per interval. Beyond that, only warnings, errors and slow statements are forwarded."""
+"""Lines per interval. Beyond that, routine records are left out first, and then all that are not important."""
 MOST_CHANGES = 10
 RECENT_ERROR = 30.0
 """Seconds for which an error of the WAL receiver counts. PostgreSQL tries again every five."""
@@ -37,7 +41,6 @@ _FAILED_LOGINS = {
     "3D000": "the database does not exist",
     _TOO_MANY_CONNECTIONS: "the limit of connections is reached",
 }
-_LOGIN = re.compile(r"connection authorized: user=\S+ database=\S+(?: application_name=(.*?)(?: SSL enabled.*)?$)?")
 _STATEMENT = re.compile(r"(?:statement|execute [^:]*): (.*)", re.DOTALL)
 _DDL = re.compile(
     r"(?:CREATE|ALTER|DROP) (?:OR REPLACE )?(?:UNIQUE |CONSTRAINT )?"
@@ -64,8 +67,8 @@ class Events:
             self.refused += 1
         elif reason := _failed_login(record):
             self.failed_logins[f"{reason} {_role(record)}"] += 1
-        elif login := _LOGIN.match(message):
-            self.connects[login[1] or str(record.get("user", ""))] += 1
+        elif (name := application(record)) is not None:
+            self.connects[name or str(record.get("user", ""))] += 1
         elif killed := _KILLED.match(message):
             self.killed.append(int(killed[1]))
         elif (statement := _STATEMENT.match(message)) and len(self.changes) < MOST_CHANGES:
@@ -73,7 +76,7 @@ class Events:
 
     def _note_statement(self, statement: str, record: Record) -> None:
         text = normalized(statement[: log_texts.LONGEST_FIELD])
-        is_bootstrap = record.get("remote_host") == "[local]" and "application_name" not in record
+        is_bootstrap = record.get("remote_host") == SOCKET and record.get("application_name", "pgherd") == "pgherd"
         if not is_bootstrap and (ddl := _DDL.search(text[:100])):
             names = (("role", "user"), ("application", "application_name"), ("from", "remote_host"))
             by = ", ".join(f"{word} {record[key]}" for word, key in names if key in record)
@@ -84,8 +87,8 @@ class Events:
 class LogForwarder:
     """Forwards to ``output``, or only collects events if that is None."""
 
-    def __init__(self, log: LogFile, output: BinaryIO | None) -> None:
-        self._log, self._output = log, output
+    def __init__(self, log: LogFile, output: BinaryIO | None, superuser: str = SUPERUSER) -> None:
+        self._log, self._output, self._superuser = log, output, superuser
         self._events, self._lock = Events(), threading.Lock()
         self._stream_error = ("", 0.0)
 
@@ -103,7 +106,7 @@ class LogForwarder:
         for record in filter(_ends_stream, records):
             self._stream_error = (str(record.get("message", "")), _time(record))
         if self._output is not None and (records or self._log.skipped):
-            self._output.write(b"".join(map(_line, self._limited(records))))
+            self._output.write(b"".join(map(_line, self._limited(list(self._marked(records))))))
             self._output.flush()
         self._log.save()
 
@@ -118,7 +121,16 @@ class LogForwarder:
         message, at = self._stream_error
         return message if time.time() - at < RECENT_ERROR else ""
 
+    def _marked(self, records: Sequence[Record]) -> Iterator[Record]:
+        for record, is_routine in with_routine(records, self._superuser):
+            if not is_routine:
+                yield record
+            elif record.get("remote_host") != SOCKET or not is_connection(record):
+                yield {**record, ROUTINE: True}
+
     def _limited(self, records: Sequence[Record]) -> list[Record]:
+        if len(records) > MOST_LINES:
+            records = [record for record in records if ROUTINE not in record]
         kept = list(records) if len(records) <= MOST_LINES else list(filter(_is_important, records))[:MOST_LINES]
         omitted = [f"{len(records) - len(kept)} records"] if len(kept) < len(records) else []
         omitted += [f"{self._log.skipped} bytes"] if self._log.skipped else []
@@ -147,7 +159,8 @@ def _role(record: Record) -> str:
 
 
 def _is_important(record: Record) -> bool:
-    return record.get("error_severity") in _IMPORTANT or str(record.get("message")).startswith("duration: ")
+    is_slow = str(record.get("message")).startswith("duration: ")
+    return record.get("error_severity") in _IMPORTANT or is_slow or is_command(record)
 
 
 def _line(record: Record) -> bytes:

@@ -40,7 +40,8 @@ def main(_: Sequence[str]) -> NoReturn:
     group = ControlGroup(None if os.environ.get("PGHERD_POD_ROOT") else own_group())
     recorder = Recorder(data, connection.local(), group, History(store, time.time()))
     log = LogFile(data / patroni["postgresql"]["parameters"]["log_directory"], store.lasting / "log-position")
-    forwarder = LogForwarder(log, sys.stdout.buffer if files.is_enabled("LOG_TO_STDOUT") else None)
+    output = sys.stdout.buffer if files.is_enabled("LOG_TO_STDOUT") else None
+    forwarder = LogForwarder(log, output, connection.local()["user"])
     _start(forwarder.run)
     _start(lambda: inheritance.run(store, connection.local))
     _serve_metrics(patroni, recorder)

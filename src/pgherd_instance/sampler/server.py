@@ -12,18 +12,19 @@ import msgspec
 import psycopg
 
 from pgarchive.archiver.pid_file import PidFile
+from pgjobs.log_records import SAMPLER
 from pgjobs.session_options import USUAL_DEFAULTS
 
 logger = logging.getLogger(__name__)
 T = TypeVar("T")
 
-APPLICATION = "pgherd sampler"
 RETRY_INTERVAL = 10.0
 """Seconds between failed attempts to connect, each of which adds to the server's log."""
 _SESSION = """
 SET statement_timeout = '2s'; SET lock_timeout = '100ms'; SET jit = off; SET max_parallel_workers_per_gather = 0;
 SET log_min_duration_statement = -1; SET log_statement = none; SET log_duration = off; SET log_temp_files = -1;
-SET default_transaction_isolation = 'read committed'; SET pg_stat_statements.track = none; SET ROLE pg_monitor
+SET default_transaction_isolation = 'read committed'; SET pg_stat_statements.track = none; SET pgaudit.log = none;
+SET ROLE pg_monitor
 """
 _FREE_SLOTS = """
 SELECT current_setting('max_connections')::int - count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'
@@ -117,7 +118,7 @@ class Connection:
 
 def connect(login: Mapping[str, str], options: str) -> psycopg.Connection[Any]:
     """Connect in autocommit mode, so that no lock or snapshot outlasts a statement."""
-    settings = {"application_name": APPLICATION, "client_encoding": "UTF8", "connect_timeout": "2", "options": options}
+    settings = {"application_name": SAMPLER, "client_encoding": "UTF8", "connect_timeout": "2", "options": options}
     return psycopg.connect(psycopg.conninfo.make_conninfo(**login, **settings), autocommit=True)
 
 

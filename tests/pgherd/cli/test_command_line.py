@@ -13,6 +13,7 @@ from typer.testing import CliRunner
 from pgherd.cli.application import GROUP_OF, app, hoisted
 from pgherd.cli.failures import guarded
 from pgherd.cli.psql import psql_call
+from pgherd.client.queries import application_name
 from pgherd.errors import ManifestError, PgherdError, Unreachable
 
 OPERATIONS = ["switchover", "failover", "restart", "reload", "rebuild", "pause", "resume", "upgrade", "move"]
@@ -42,6 +43,7 @@ COMMANDS += [
     "history",
     "why",
     "slow",
+    "sessions",
     "advise",
     "cancel",
     "terminate",
@@ -152,6 +154,22 @@ def test_psql_gets_its_own_arguments_in_their_order(words: str, passed: str, tmp
     argv = psql_call(words.format(file=file).split()).argv("postgres", "label")
     assert argv[:5] == ["env", "PGUSER=postgres", "PGDATABASE=postgres", "PGAPPNAME=label", "psql"]
     assert " ".join(argv[5:]) == passed
+
+
+def test_psql_keeps_the_choice_of_a_member_from_psql() -> None:
+    call = psql_call(["shop", "-m", "1", "-c", "--replica"])
+    assert (call.member, call.replica, call.arguments) == ("1", False, ("-c", "--replica", "shop"))
+    with pytest.raises(PgherdError, match="exclude each other"):
+        psql_call(["--member=1", "--replica"])
+
+
+@pytest.mark.parametrize(
+    ("author", "ending"), [("o'brien\\é", " by o?brien??"), (f"arn:aws:sts::{'1' * 60}:role/alice", "11:role/alice")]
+)
+def test_postgresql_keeps_the_whole_application_name_of_psql(author: str, ending: str) -> None:
+    name = application_name(author)
+    assert name.endswith(ending)
+    assert len(name.encode()) <= 63
 
 
 def test_psql_refuses_unknown_options(tmp_path: Path) -> None:

@@ -25,6 +25,8 @@ import yaml
 
 from pgherd.api.crd import crds
 from pgherd.cli.commands.clusters import WOULD_ACT
+from pgherd.cli.invocation import Invocation
+from pgherd.client.author import author_of
 from tests.pgherd.api.scripts import ROOT
 from tests.support.host.addresses import free_port
 from tests.support.host.system_processes import Kept
@@ -367,3 +369,8 @@ def test_without_published_settings_there_is_no_false_forecast(here: Installatio
     user.run("scale", cluster.name, "3", "--yes")
     assert cluster.resource["spec"]["numberOfInstances"] == 3
     cluster.api.call("DELETE", cluster.path)
+
+
+async def test_the_author_of_a_command_is_the_kubernetes_user(here: Installation) -> None:
+    async with Invocation(here.people.user.kubeconfig).light_session() as session:
+        assert (await author_of(session)).startswith(f"system:serviceaccount:{session.namespace}:")

@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import json
+from datetime import UTC, datetime
 
-from pgherd.client.views.log_lines import is_routine, last_notable, merge, read_lines
+import pytest
+
+from pgherd.client.views.log_lines import is_routine, merge, read_lines
+from pgherd.client.views.log_search import LogFilter, combined, search_lines
 
 FIRST = """\
 2026-12-17 21:40:01,120 INFO: no action. I am (acid-0), the leader with the lock
@@ -41,9 +45,10 @@ def test_a_statement_line_that_resembles_a_time_belongs_to_the_statement() -> No
 def test_a_json_record_is_shown_as_text() -> None:
     record = {"timestamp": "2026-12-17 21:40:03.250 UTC", "user": "app", "dbname": "shop", "pid": 99}
     record |= {"error_severity": "ERROR", "message": "division by zero", "statement": "SELECT\n1 / 0"}
+    record |= {"remote_host": "10.0.0.9", "application_name": "WARNING"}
     (line,) = read_lines("acid-0", [json.dumps(record)])
     assert (str(line.time), line.severity) == ("2026-12-17 21:40:03.250000+00:00", "error")
-    assert line.text == "[99] app@shop ERROR:  division by zero\n\tSTATEMENT:  SELECT\n\t1 / 0"
+    assert line.text == "[99] app@shop from 10.0.0.9 (WARNING) ERROR:  division by zero\n\tSTATEMENT:  SELECT\n\t1 / 0"
 
 
 def test_heartbeats_and_logins_are_routine() -> None:
@@ -74,7 +79,7 @@ pg_controldata: error: could not open file
 
 
 def test_probes_and_maintenance_are_routine() -> None:
-    assert [line.text for line in last_notable(read_lines("acid-0", START.splitlines()), 99)] == [
+    assert [line.text for line in read_lines("acid-0", START.splitlines()) if not line.is_routine] == [
         "INFO: postmaster pid=49",
         "pg_controldata: error: could not open file",
         "[60] app@shop FATAL:  the database system is starting up",
@@ -84,5 +89,48 @@ def test_probes_and_maintenance_are_routine() -> None:
 
 
 def test_routine_lines_do_not_count_as_the_last_lines() -> None:
-    lines = merge([read_lines("acid-0", START.splitlines()), read_lines("acid-1", SECOND.splitlines())])
-    assert [(line.source, line.text[:4]) for line in last_notable(lines, 1)] == [("acid-1", "[7] "), ("acid-0", "[70]")]
+    logs = (("acid-0", START), ("acid-1", SECOND))
+    found = combined([search_lines(pod, log.splitlines(), LogFilter(), 1, is_cut=False) for pod, log in logs])
+    assert [(line.source, line.text[:4]) for line in found.lines] == [("acid-1", "[7] "), ("acid-0", "[70]")]
+    assert (found.has_earlier, found.routine, found.gaps) == (True, 1, {})
+
+
+def logged(second: int, role: str, severity: str, message: str, **more: object) -> str:
+    record = {"timestamp": f"2026-12-17 21:40:{second:02}.000 UTC", "user": role, "dbname": "shop", "pid": 9}
+    return json.dumps(record | {"remote_host": "10.0.0.9", "error_severity": severity, "message": message} | more)
+
+
+BUSY = [
+    logged(1, "app", "ERROR", "early"),
+    logged(2, "clerk", "WARNING", "middle"),
+    logged(3, "app", "ERROR", "of the sampler", pgherd_routine=True),
+    *[logged(4, "app", "LOG", "connection authorized: user=app database=shop")] * 50,
+    logged(5, "app", "LOG", "late"),
+]
+
+
+@pytest.mark.parametrize(
+    ("only", "message", "has_earlier"),
+    [
+        (LogFilter(severity="error"), "early", False),
+        (LogFilter(severity="error", with_routine=True), "of the sampler", True),
+        (LogFilter(severity="warning"), "middle", True),
+        (LogFilter(role="clerk"), "middle", False),
+        (LogFilter(text="EARLY"), "early", False),
+        (LogFilter(until=datetime(2026, 12, 17, 21, 40, 4, tzinfo=UTC)), "middle", True),
+        (LogFilter(since=datetime(2026, 12, 17, 21, 40, 3, tzinfo=UTC)), "late", False),
+    ],
+)
+def test_a_search_filters_before_it_cuts(only: LogFilter, message: str, has_earlier: bool) -> None:
+    found = search_lines("acid-0", BUSY, only, 1, is_cut=False)
+    assert ([line.text.partition(":  ")[2] for line in found.lines], found.has_earlier) == ([message], has_earlier)
+
+
+def test_a_search_names_the_time_that_it_could_not_read() -> None:
+    def gaps(only: LogFilter, *, is_cut: bool) -> list[str]:
+        return list(search_lines("acid-0", BUSY, only, 5, is_cut=is_cut).gaps.values())
+
+    earlier, errors = "lines before 2026-12-17 21:40:01 UTC", LogFilter(severity="error")
+    assert gaps(errors, is_cut=True) == [f"the log is long, so {earlier} were not searched"]
+    assert gaps(errors, is_cut=False) == [f"Kubernetes has no {earlier}"]
+    assert gaps(LogFilter(since=datetime(2026, 12, 17, 21, 40, 3, tzinfo=UTC)), is_cut=True) == []

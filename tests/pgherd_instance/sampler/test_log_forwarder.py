@@ -12,9 +12,11 @@ import psycopg
 import pytest
 
 from pgdiagnosis.log_texts import masked_lines
+from pgherd.client.views.log_lines import read_lines
 from pgherd_instance.postgres import sessions
 from pgherd_instance.sampler.log_file import PIECE, LogFile
 from pgherd_instance.sampler.log_forwarder import LogForwarder
+from pgherd_instance.sampler.planner import Subject, examine
 from tests.pgherd_instance.sampler.shops import running_shop
 from tests.support.host.polling import eventually
 
@@ -58,6 +60,24 @@ def test_records_equal_the_servers_own_jsonlog_except_for_constants() -> None:
     assert b"hunter2" not in shop.output.getvalue()
 
 
+@pytest.mark.system
+def test_the_samplers_errors_and_logins_are_not_the_applications() -> None:
+    with running_shop(log_disconnections="on") as shop:
+        absent = Subject("key", "shop", "shop", ("SELECT * FROM only_in_its_session",))
+        assert examine(shop.login, absent, superuser=False).problem
+        with pytest.raises(psycopg.Error):
+            shop.sql("SELECT 1 / 0", application="webshop", host="127.0.0.1")
+        (file,) = (shop.folder / "pg_log").glob("*.csv")
+        eventually(lambda: "by zero" in file.read_text())
+        shop.forwarder.forward()
+        assert "application_name=pgherd sampler" in file.read_text()
+    lines = read_lines("pod", shop.output.getvalue().decode().splitlines())
+    own, error = (line for line in lines if line.severity == "error")
+    assert (own.is_routine, error.is_routine) == (True, False)
+    assert "shop@shop from 127.0.0.1 (webshop) ERROR:  division by zero" in error.text
+    assert [line for line in lines if "pgherd sampler" in line.text] == [own]
+
+
 def test_restarts_and_rotation_neither_lose_nor_repeat(tmp_path: Path) -> None:
     monday, tuesday = tmp_path / "postgresql-1.csv", tmp_path / "postgresql-2.csv"
     unfinished = row('two\n"lines"')
@@ -85,6 +105,12 @@ def test_a_flood_keeps_only_what_matters(tmp_path: Path) -> None:
     assert forwarded(tmp_path) == ["failed", "duration: 900 ms", notice]
     append(file, row("x\n" * PIECE) + row("after a huge record"))
     assert "after a huge record" in forwarded(tmp_path, times=5)
+
+
+def test_pgherds_own_statements_displace_no_record(tmp_path: Path) -> None:
+    own = row("statement: GRANT a TO b").replace("UTC,,", "UTC,postgres,").replace('"","checkpointer"', "pgherd,")
+    (tmp_path / "postgresql-1.csv").write_text(own * 600 + row("checkpoint starting: time"))
+    assert forwarded(tmp_path) == ["checkpoint starting: time"]
 
 
 SECRET_STATEMENTS = (

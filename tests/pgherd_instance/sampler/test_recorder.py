@@ -14,7 +14,8 @@ from pgdiagnosis.frames import Work
 from pgdiagnosis.indexes import proposal
 from pgdiagnosis.sessions import tree
 from pgherd_instance.sampler import metrics, slow
-from pgherd_instance.sampler.server import APPLICATION, Connection
+from pgherd_instance.sampler.server import Connection
+from pgjobs.log_records import SAMPLER
 from tests.pgherd_instance.sampler.plants import exhaust_connections
 from tests.pgherd_instance.sampler.shops import Shop, running_shop
 from tests.support.host.polling import eventually
@@ -22,7 +23,7 @@ from tests.support.host.polling import eventually
 pytestmark = pytest.mark.system
 
 WAITING = "wait_event_type = 'Lock'"
-SAMPLERS = f"SELECT count(*) FROM pg_stat_activity WHERE application_name = '{APPLICATION}'"
+SAMPLERS = f"SELECT count(*) FROM pg_stat_activity WHERE application_name = '{SAMPLER}'"
 
 
 def test_lock_waits_are_charged_to_the_session_that_must_give_way(shop: Shop) -> None:

@@ -29,6 +29,7 @@ from tests.support.host.scratch import scratch_folder
 from tests.support.kube.api_client import Api, eventually
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.platforms import merged
+from tests.support.servers.packaged_extensions import cache_with
 from tests.support.servers.postgresql_server import binaries, package_cache
 from tests.system.manual.terminal import Terminal
 
@@ -214,14 +215,19 @@ class Reader:
 
 
 @contextlib.contextmanager
-def reading(page: str, *, start: bool = True) -> Iterator[Reader]:
-    """Yield a reader with an empty local Kubernetes, and take the remaining steps at the end of the block."""
+def reading(page: str, *, start: bool = True, extension: str = "") -> Iterator[Reader]:
+    """Yield a reader with an empty local Kubernetes, and take the remaining steps at the end of the block.
+
+    With an ``extension``, PostgreSQL 17 is Debian's build with that package.
+    """
     TRANSCRIPTS.mkdir(parents=True, exist_ok=True)
     transcript = (TRANSCRIPTS / page).with_suffix(".txt")
     folder = scratch_folder("pgm-", disk="/var/tmp")
     folder.chmod(0o755)
     with reserved_network() as network:
         variables = _variables(folder / "home", network)
+        if extension:
+            variables["PGHERD_CACHE"] = str(cache_with(extension, folder / "cache"))
         reader = Reader(steps_of(page), Terminal(folder, variables, transcript))
         try:
             if start:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import getpass
 import json
 import re
 
 from tests.support.kube.api_client import eventually
 from tests.system.manual.reader import MARKS, Reader, reading
 from tests.system.manual.shop import (
+    COUNT,
     PLAIN,
     PREPARED,
     orders,
@@ -48,6 +50,7 @@ def test_slow_database() -> None:
             session.pgconn.send_query(b"SELECT pg_sleep(600)")
             reader.replacements["acid-shop 812"] = f"acid-shop {session.info.backend_pid}"
             state = f"SELECT state FROM pg_stat_activity WHERE pid = {session.info.backend_pid}"
+            assert "SELECT pg_sleep($1)" in reader.run("pgherd sessions")
             reader.run("pgherd cancel")
             reader.wait_for_sql(state, "idle")
             reader.run("pgherd terminate")
@@ -58,6 +61,49 @@ def test_slow_database() -> None:
 def knows_the_usual_lookup(reader: Reader) -> bool:
     report = json.loads(reader.shell("pgherd slow acid-shop -o json"))
     return any("customer_id =" in one["text"] and one["usual"] for one in report.get("statements", ()))
+
+
+def test_audit() -> None:
+    with reading("audit.md", extension="pgaudit") as reader:
+        shop = reader.create(postgresql={"version": "17"}, **PREPARED)
+        reader.sql(orders(10), user="shop_owner_user")
+        reader.replacements["local:root"] = f"local:{getpass.getuser()}"
+        reader.run("pgaudit.log_catalog")
+        reader.shell("pgherd wait acid-shop")
+        reader.run("extensions: [pgaudit]")
+        reader.shell("pgherd wait acid-shop")
+        reader.sql("TABLE orders", user="shop_reader_user")
+        reader.reach("pgherd sessions")
+        assert "READ,SELECT" in reader.shell("pgherd logs acid-shop --postgres --role shop_reader_user")
+        with contextlib.closing(shop.connect(database="shop", user="shop_writer_user")) as session:
+            session.execute("SET application_name = webshop; BEGIN")
+            session.execute("DELETE FROM orders WHERE id = 3")
+            reader.replacements["acid-shop 812"] = f"acid-shop {session.info.backend_pid}"
+            reader.run("pgherd terminate")
+        errors = "pgherd logs acid-shop --role shop_writer_user --severity fatal"
+        eventually(lambda: "administrator command" in reader.shell(errors), "the log is forwarded")
+
+
+def test_disk_space() -> None:
+    with reading("disk-space.md", extension="repack") as reader:
+        reader.create(postgresql={"version": "17"}, **PLAIN)
+        reader.sql(orders(400_000) + "ALTER TABLE orders ADD note text", user="shop")
+        reader.sql("UPDATE orders SET note = repeat('x', 400); DELETE FROM orders WHERE id % 10 <> 0")
+        reader.sql("VACUUM ANALYZE orders")
+        size = "SELECT pg_total_relation_size('orders')"
+        before = reader.sql(size)
+        reader.run("extensions: [pg_repack]")
+        reader.shell("pgherd wait acid-shop")
+        with contextlib.closing(reader.cluster().connect(database="shop")) as holder:
+            holder.execute("BEGIN; LOCK orders IN ACCESS SHARE MODE")
+            repack = "kubectl exec acid-shop-0 -- pg_repack -U postgres -d shop -t orders --no-kill-backend -T 1"
+            assert "Skipping repack" in reader.shell(f"{repack} || true")
+            holder.execute("COMMIT")
+        with webshop(reader, "UPDATE orders SET total = total + 1 WHERE id = 10", clients=1, rate=20):
+            reader.run("--no-kill-backend")
+        assert reader.sql(size) < before / 5
+        reader.finish()
+        assert reader.sql(COUNT) == 40_000
 
 
 def test_monitoring() -> None:

@@ -121,6 +121,7 @@ def delete(
     run(delete_.delete(invocation_of(context), name, delete_.DeletionOptions(yes, wait, dry_run)))
 
 
+@prints("views.log_search:LogSearch", "views.log_search:LogExcerpt")
 def logs(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: OptionalName = THE_ONLY_ONE,
@@ -130,25 +131,23 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
         bool, typer.Option("--all", "-a", help="Merge the logs of all members and poolers by time.")
     ] = False,
     follow: Annotated[bool, typer.Option("--follow", "-f", help="Stream new lines.")] = False,
-    tail: Annotated[int | None, typer.Option(help="Number of recent lines to show.")] = None,
+    tail: Annotated[int | None, typer.Option(help="Number of recent lines to show, after filtering.", min=0)] = None,
     previous: Annotated[bool, typer.Option(help="Show the log from before the container's last restart.")] = False,
     postgres: Annotated[
         bool, typer.Option("--postgres", help="Read PostgreSQL's log file. Works even if PostgreSQL is down.")
     ] = False,
-    since: Annotated[
-        str, typer.Option(help="With --postgres: only records since a time, or of the last 90m or 2h.")
-    ] = "",
-    role: Annotated[
-        str, typer.Option(help="With --postgres: only records of sessions that logged in as this role.")
-    ] = "",
+    since: Annotated[str, typer.Option(help="Only lines since a time, or of the last 90m or 2h.")] = "",
+    role: Annotated[str, typer.Option(help="Only records of sessions that logged in as this role.")] = "",
     severity: Annotated[
         Literal["warning", "error", "fatal", "panic"] | None,
-        typer.Option(case_sensitive=False, help="With --postgres: only records of this severity or a higher one."),
+        typer.Option(case_sensitive=False, help="Only lines of this severity or a higher one."),
     ] = None,
     raw: Annotated[bool, typer.Option("--raw", help="Include routine lines. For one member, keep the JSON.")] = False,
+    output: Output = Format.TABLE,
 ) -> None:
     """Print the log of one member, or of all members."""
     from pgherd.cli.inspection import logs as logs_
+    from pgherd.client.views.log_search import LogFilter, read_since
     from pgherd.client.views.members import CONTAINER
     from pgherd.kube.client import LogOptions
 
@@ -158,18 +157,22 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
         raise typer.BadParameter("--all cannot be combined with --member or --previous")
     if postgres and (everything or previous or follow):
         raise typer.BadParameter("--postgres cannot be combined with --all, --previous or --follow")
-    if not postgres and (since or role or severity):
-        raise typer.BadParameter("--since, --role and --severity need --postgres")
-    if postgres:
-        only = logs_.RecordFilter(since, role, severity or "")
-        run(logs_.show_postgres(invocation_of(context), name, member, tail, only))
-    elif everything:
-        run(logs_.show_all(invocation_of(context), name, options, raw=raw))
-    else:
-        run(logs_.show(invocation_of(context), name, member, options, raw=raw))
+    if follow and output.for_programs:
+        raise typer.BadParameter("--follow prints no single document. For JSON lines, pass --raw instead of --output")
+
+    async def show() -> None:
+        only = LogFilter(read_since(since) if since else None, role=role, severity=severity or "", with_routine=raw)
+        if postgres:
+            await logs_.show_postgres(invocation_of(context), name, member, tail, only, output)
+        elif everything:
+            await logs_.show_all(invocation_of(context), name, options, only, output)
+        else:
+            await logs_.show(invocation_of(context), name, member, options, only, output)
+
+    run(show())
 
 
-def psql(
+def psql(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: OptionalName = THE_ONLY_ONE,
     command: Annotated[
@@ -177,14 +180,18 @@ def psql(
     ] = None,
     database: Annotated[str, typer.Option("--dbname", "-d", help="Database. Default: postgres.")] = "",
     user: Annotated[str, typer.Option("--username", "-U", help="Role. Default: the superuser.")] = "",
+    member: Annotated[str, typer.Option("--member", "-m", help="Member number or name. Default: the primary.")] = "",
+    replica: Annotated[bool, typer.Option("--replica", help="Use the ready replica with the least lag.")] = False,
     arguments: Annotated[list[str] | None, typer.Argument(help="Further arguments, passed to psql.")] = None,
 ) -> None:
-    """Run psql in the primary's pod. Accepts psql's options; -f reads a local file."""
+    """Run psql in a member's pod. Accepts psql's options; -f reads a local file."""
     from pgherd.cli import psql as psql_
 
     before = [word for text in command or () for word in ("-c", text)]
     before += ["-d", database] if database else []
     before += ["-U", user] if user else []
+    before += ["--member", member] if member else []
+    before += ["--replica"] if replica else []
     after = list(arguments or ())
     if name.startswith("-"):  # Without a name, psql's first option takes its place.
         name, after = only_cluster(context), [name, *after]

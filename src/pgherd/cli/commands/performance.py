@@ -54,21 +54,40 @@ def advise(
     run(advise_.show(invocation_of(context), one_or_many(name, everywhere, labels), output))
 
 
-def cancel(context: typer.Context, name: Name, pid: Pid, member: OnMember = "", yes: Yes = False) -> None:
+@prints("views.sessions:ClusterSessions")
+def sessions(
+    context: typer.Context,
+    name: OptionalName = THE_ONLY_ONE,
+    member: Annotated[str, typer.Option("--member", "-m", help="Member number or name. Default: all.")] = "",
+    output: Output = Format.TABLE,
+) -> None:
+    """List the client sessions of all members."""
+    from pgherd.cli.inspection import sessions as sessions_
+
+    run(sessions_.show(invocation_of(context), name, member, output))
+
+
+@prints("operations.sessions:SentSignal")
+def cancel(
+    context: typer.Context, name: Name, pid: Pid, member: OnMember = "", yes: Yes = False, output: Output = Format.TABLE
+) -> None:
     """Cancel the running statement of a session."""
-    from pgherd.cli.actions import sessions
+    from pgherd.cli.actions.sessions import Signal, signal
 
-    run(sessions.signal(invocation_of(context), name, (member, pid), sessions.Signal.CANCEL, yes=yes))
+    run(signal(invocation_of(context), name, (member, pid), Signal.CANCEL, yes=yes, form=output))
 
 
-def terminate(context: typer.Context, name: Name, pid: Pid, member: OnMember = "", yes: Yes = False) -> None:
+@prints("operations.sessions:SentSignal")
+def terminate(
+    context: typer.Context, name: Name, pid: Pid, member: OnMember = "", yes: Yes = False, output: Output = Format.TABLE
+) -> None:
     """Disconnect a session and roll its transaction back."""
-    from pgherd.cli.actions import sessions
+    from pgherd.cli.actions.sessions import Signal, signal
 
-    run(sessions.signal(invocation_of(context), name, (member, pid), sessions.Signal.TERMINATE, yes=yes))
+    run(signal(invocation_of(context), name, (member, pid), Signal.TERMINATE, yes=yes, form=output))
 
 
 def add_to(app: typer.Typer) -> None:
     """Register the commands."""
-    for command in (slow, advise, cancel, terminate):
+    for command in (slow, sessions, advise, cancel, terminate):
         app.command()(command)

@@ -20,6 +20,7 @@ from pgherd.client.views.performance import Performance, Question, read_performa
 from pgherd.errors import PgherdError
 
 TREE_LINES = 8
+LONG_STATEMENTS = 5
 STATEMENT_WIDTH = 100
 
 
@@ -43,13 +44,15 @@ async def show(invocation: Invocation, name: str, options: SlowOptions) -> None:
         fix = f"choose a time in the last 30 days at which a member ran; pgherd why {name} lists incidents"
         raise PgherdError(f"{name} has no samples of {options.at}. To fix: {fix}")
     if options.form.for_programs:
-        output.result(Slowness(**msgspec.structs.asdict(report), member=seen.member, note=seen.note), options.form)
+        fields, running = msgspec.structs.asdict(report), tuple(seen.long_statements)
+        output.result(Slowness(**fields, member=seen.member, note=seen.note, long_statements=running), options.form)
         return
     output.verbatim(headline(seen), "bold" if report.causes else "green")
     if seen.note:
         output.note(seen.note, style="yellow")
     for rank, cause in enumerate(report.causes, 1):
         _cause(rank, cause)
+    _long_statements(seen)
     _context(seen)
     if options.statements:
         _statements(report)
@@ -79,7 +82,7 @@ def print_fix(fix: Fix) -> None:
     if fix.database:
         _field("fix", f"{fix.code};", "green")
     elif fix.code:
-        output.say(f"   {'fix':<10}{fix.code}", "green")
+        _command("fix", fix.code)
     if note:
         _field("" if fix.code else "fix", note, "dim" if fix.code else "")
 
@@ -99,6 +102,22 @@ def _cause(rank: int, cause: Cause) -> None:
         _field("evidence", evidence)
     for fix in () if cause.follows else cause.fixes:
         print_fix(fix)
+
+
+def _long_statements(seen: Performance) -> None:
+    if seen.long_statements:
+        output.say("\nstill running", "bold")
+    for one in seen.long_statements[:LONG_STATEMENTS]:
+        client, lasts = one.session, duration(one.session.in_state.total_seconds())
+        who = f"role {client.role}, pid {client.pid} on {client.member}"
+        output.verbatim(f"   {who}, for {lasts}: {client.statement[:STATEMENT_WIDTH]}")
+        _command("cancel", one.fix.code)
+    if (more := len(seen.long_statements) - LONG_STATEMENTS) > 0:
+        output.verbatim(f"   and {more} more, which pgherd sessions lists")
+
+
+def _command(label: str, code: str) -> None:
+    output.say(f"   {label:<10}{code}", "green")
 
 
 def _context(seen: Performance) -> None:

@@ -14,12 +14,14 @@ import msgspec
 from pgdiagnosis import queries
 from pgdiagnosis.charging import without_constants
 from pgdiagnosis.sessions import Session as DatabaseSession
+from pgherd.client.author import author_of, record_command
 from pgherd.client.queries import json_values, rows
 from pgherd.client.session import Session
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.stopped import no_server
 from pgherd.errors import NotFound, PgherdError
+from pgjobs.log_records import command_message
 
 
 class Signal(StrEnum):
@@ -52,6 +54,21 @@ class Target:
         return ""
 
 
+@dataclass(frozen=True)
+class SentSignal:
+    """A statement that was cancelled, or a session that was terminated."""
+
+    signal: Signal
+    member: str
+    pid: int
+    role: str
+    database: str
+    author: str
+    """The Kubernetes user."""
+    not_recorded: str
+    """Empty if the member's log names the author. Otherwise, the reason why it does not."""
+
+
 async def find_target(session: Session, name: str, member: str, pid: int) -> Target:
     """Find the session on a member, by default the primary. Raises NotFound if it does not exist."""
     resource = await find(session, name)
@@ -65,13 +82,17 @@ async def find_target(session: Session, name: str, member: str, pid: int) -> Tar
     raise NotFound(f"{row.name} has no client session with the PID {pid}; it may have ended", code=404)
 
 
-async def send(session: Session, target: Target, signal: Signal) -> None:
-    """Send the signal. Raises PgherdError if that is not possible, or no longer applies."""
+async def send(session: Session, target: Target, signal: Signal) -> SentSignal:
+    """Record the user in the member's log, and send the signal. Raises PgherdError if the session has moved on."""
     if obstacle := target.obstacle(signal):
         raise PgherdError(obstacle)
+    author, found = await author_of(session), target.session
+    message = command_message(author, signal, found.pid)
+    not_recorded = await record_command(session, target.member, target.superuser, message)
     running = "AND state = 'active' AND wait_event IS DISTINCT FROM 'SyncRep'" if signal is Signal.CANCEL else ""
     query = f"""SET search_path = pg_catalog; SELECT pg_{signal}_backend(pid) FROM pg_stat_activity
         WHERE pid = {target.session.pid:d} AND extract(epoch FROM backend_start)::bigint = {target.session.started:d}
         {running}"""
     if await rows(session, target.member, target.superuser, query) != ["t"]:
         raise PgherdError(f"session {target.session.pid} on {target.member} has moved on; nothing was done")
+    return SentSignal(signal, target.member, found.pid, found.role, found.database, author, not_recorded)

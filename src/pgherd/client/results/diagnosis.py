@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pgdiagnosis.incidents import Incident
 from pgdiagnosis.migration.verdicts import JudgedStatement
 from pgdiagnosis.report import Report
+from pgherd.client.views.sessions import LongStatement
 from pgherd.history.ledger import Entry
 
 
@@ -32,6 +33,7 @@ class Slowness(Report, kw_only=True):
 
     member: str
     note: str
+    long_statements: tuple[LongStatement, ...]
 
 
 @dataclass(frozen=True)

@@ -10,9 +10,8 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from pgherd.client.session import ReadingSession, Session
@@ -22,6 +21,7 @@ from pgherd.facts.poolers import LABEL
 from pgherd.facts.redaction import Scrubber
 from pgherd.kube.client import LogOptions, Selection
 from pgherd.kube.resources import PODS
+from pgjobs import log_records
 from pgjobs.values import parse_time
 
 _BEGINNING = re.compile(
@@ -40,24 +40,31 @@ _ROUTINE = re.compile(
 )
 _PROBE = re.compile(r"\S+:\d+ - (no response|(rejecting|accepting) connections)")
 """The output of pg_isready, which Patroni runs up to 20 times a second while the server starts."""
-_DETAILS = ("detail", "hint", "context", "statement")
 SCRUBBER = Scrubber(())
 """PostgreSQL logs statements and connection strings verbatim, including passwords."""
 BEFORE_ALL = datetime.min.replace(tzinfo=UTC)
 BAD = ("ERROR", "FATAL", "PANIC", "CRITICAL")
+RELIST = 3.0
+"""Seconds between two searches for new pods."""
+MISSED = 1000
+"""Lines that are read back from a pod that has appeared, or whose log was interrupted."""
 
 
 @dataclass(frozen=True)
 class LogLine:
     """A log entry of the pod ``source``.
 
-    ``time`` is None before the first timestamp. ``text`` excludes the timestamp and may span lines.
+    ``time`` is None before the first timestamp. ``text`` excludes the timestamp and may span lines. ``printed``
+    are its lines as the pod wrote them. Only a record in JSON has a ``role``.
     """
 
     source: str
     time: datetime | None
     level: str
     text: str
+    role: str = ""
+    is_routine: bool = False
+    printed: tuple[str, ...] = field(default=(), repr=False, compare=False)
 
     @property
     def severity(self) -> str:
@@ -75,52 +82,50 @@ def is_routine(text: str) -> bool:
 
 def as_text(line: str) -> str:
     """Format a record of PostgreSQL's JSON log like its text log. Other lines are unchanged."""
-    if not line.startswith('{"timestamp"'):
-        return line
-    try:
-        record = json.loads(line)
-    except ValueError:
-        return line
-    client = f"{record['user']}@{record.get('dbname', '')} " if "user" in record else ""
-    level, message = record.get("error_severity", "LOG"), record.get("message", "")
-    parts = [f"{record['timestamp']} [{record.get('pid', '')}] {client}{level}:  {message}"]
-    parts += [f"{name.upper()}:  {record[name]}" for name in _DETAILS if name in record]
-    # The indentation keeps a line of a statement from passing for a record.
-    return "\n".join(map(str.rstrip, parts)).replace("\n", "\n\t")
+    return log_records.as_text(record) if (record := _record(line)) else line
 
 
 def read_lines(source: str, lines: Iterable[str]) -> list[LogLine]:
     """Parse one pod's log, joining continuation lines."""
     entries: list[LogLine] = []
-    for line in map(as_text, lines):
-        time, text = _time(line)
-        if time is None and entries:
+    for line in lines:
+        entry = _entry(source, line)
+        if entry.time is None and entries and not entry.role:
             last = entries[-1]
             # A routine line must neither show with another line, nor hide it.
-            if line[:1].isspace() or not (is_routine(line) or is_routine(last.text)):
-                entries[-1] = LogLine(source, last.time, last.level, SCRUBBER.scrub(f"{last.text}\n{line}"))
+            if line[:1].isspace() or not (entry.is_routine or last.is_routine):
+                text = SCRUBBER.scrub(f"{last.text}\n{as_text(line)}")
+                entries[-1] = replace(last, text=text, printed=(*last.printed, line))
                 continue
-            time = last.time
-        level = _LEVEL.search(text[:120])
-        entries.append(LogLine(source, time, level[1] if level else "", SCRUBBER.scrub(text)))
+            entry = replace(entry, time=last.time)
+        entries.append(entry)
     return entries
+
+
+def _entry(source: str, line: str) -> LogLine:
+    """The fields of a record decide, because its text has names that a client has chosen."""
+    if record := _record(line):
+        time, text = _time(log_records.as_text(record))
+        level, role = str(record.get("error_severity", "LOG")), str(record.get("user", ""))
+        bare = {name: value for name, value in record.items() if name not in ("remote_host", "application_name")}
+        routine = log_records.ROUTINE in record or is_routine(_time(log_records.as_text(bare))[1])
+        return LogLine(source, time, level, SCRUBBER.scrub(text), role, routine, (line,))
+    time, text = _time(line)
+    found = _LEVEL.search(text[:120])
+    return LogLine(source, time, found[1] if found else "", SCRUBBER.scrub(text), "", is_routine(text), (line,))
+
+
+def _record(line: str) -> log_records.Record | None:
+    try:
+        return json.loads(line) if line.startswith('{"timestamp"') else None
+    except ValueError:
+        return None
 
 
 def merge(sources: Iterable[Sequence[LogLine]]) -> list[LogLine]:
     """Sort entries by time. Entries with equal times keep their order."""
     lines = [line for source in sources for line in source]
     return sorted(lines, key=lambda line: line.time or BEFORE_ALL)
-
-
-def last_notable(lines: Sequence[LogLine], count: int) -> list[LogLine]:
-    """Return the last ``count`` entries of each pod that are not routine, in their order."""
-    seen: Counter[str] = Counter()
-    kept = []
-    for line in reversed(lines):
-        if seen[line.source] < count and not is_routine(line.text):
-            seen[line.source] += 1
-            kept.append(line)
-    return kept[::-1]
 
 
 async def sources(session: ReadingSession, cluster: str) -> dict[str, str]:
@@ -136,17 +141,29 @@ async def sources(session: ReadingSession, cluster: str) -> dict[str, str]:
 
 async def last_lines(session: Session, pods: Mapping[str, str], tail: int) -> tuple[list[LogLine], dict[str, str]]:
     """The merged last ``tail`` lines of the pods from :func:`sources`, and an error for each unreadable pod."""
-    answers = await asyncio.gather(*(_tail(session, pod, pods[pod], tail) for pod in pods), return_exceptions=True)
     silent: dict[str, str] = {}
-    read: list[Sequence[LogLine]] = []
-    for pod, answer in zip(pods, answers, strict=True):
-        if isinstance(answer, PgherdError):
-            silent[pod] = str(answer)
-        elif isinstance(answer, BaseException):
-            raise answer
-        else:
-            read.append(answer)
-    return merge(read), silent
+
+    async def read(pod: str) -> list[LogLine]:
+        lines = session.kube.logs(PODS.at(session.namespace, pod), LogOptions(pods[pod], tail=tail))
+        try:
+            return read_lines(pod, [line async for line in lines])
+        except PgherdError as error:
+            silent[pod] = str(error)
+            return []
+
+    return merge(await asyncio.gather(*map(read, pods))), silent
+
+
+async def stream(session: Session, pod: str, options: LogOptions) -> AsyncIterator[LogLine]:
+    """Yield each line of one container as it arrives. Raises KubernetesError."""
+    last = LogLine(pod, None, "", "")
+    async for line in session.kube.logs(PODS.at(session.namespace, pod), options):
+        entry = _entry(pod, line)
+        if entry.time is None and (line[:1].isspace() or not (entry.role or entry.is_routine or last.is_routine)):
+            # It continues the line before it, which has been yielded already.
+            entry = replace(last, text=entry.text, printed=entry.printed)
+        last = replace(entry, time=entry.time or last.time)
+        yield last
 
 
 async def follow(session: Session, pods: Mapping[str, str], tail: int = 0) -> AsyncIterator[LogLine]:
@@ -154,14 +171,9 @@ async def follow(session: Session, pods: Mapping[str, str], tail: int = 0) -> As
     queue: asyncio.Queue[LogLine | None] = asyncio.Queue(maxsize=1000)
 
     async def read(pod: str, container: str) -> None:
-        options = LogOptions(container, follow=True, tail=tail)
-        time: datetime | None = None
         try:
-            async for line in session.kube.logs(PODS.at(session.namespace, pod), options):
-                for entry in read_lines(pod, [line]):
-                    # A line without a time belongs to the one before it, which is printed already.
-                    time = entry.time or time
-                    await queue.put(replace(entry, time=time))
+            async for line in stream(session, pod, LogOptions(container, follow=True, tail=tail)):
+                await queue.put(line)
         except PgherdError as error:
             await queue.put(LogLine(pod, datetime.now(UTC), "WARNING", str(error)))
         await queue.put(None)
@@ -176,14 +188,70 @@ async def follow(session: Session, pods: Mapping[str, str], tail: int = 0) -> As
             else:
                 yield entry
     finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await _stop(tasks)
 
 
-async def _tail(session: Session, pod: str, container: str, tail: int) -> list[LogLine]:
-    options = LogOptions(container, tail=tail)
-    return read_lines(pod, [line async for line in session.kube.logs(PODS.at(session.namespace, pod), options)])
+async def follow_cluster(session: Session, cluster: str, source: str = "") -> AsyncIterator[LogLine]:
+    """Stream the new lines of all pods, or of the pod ``source``, until cancelled.
+
+    Pods that are added or replaced are followed too. Each new error becomes a warning line.
+    """
+    follower = _Follower(session, cluster, source)
+    watching = asyncio.create_task(follower.watch())
+    try:
+        while True:
+            yield await follower.lines.get()
+    finally:
+        await _stop([watching, *follower.readers.values()])
+
+
+class _Follower:
+    """Keeps one reader for each pod. A reader that starts again skips the lines up to the last one that was seen."""
+
+    def __init__(self, session: Session, cluster: str, source: str) -> None:
+        self._session, self._cluster, self._source = session, cluster, source
+        self._began = datetime.now(UTC)
+        self._seen: dict[str, datetime] = {}
+        self._errors: dict[str, str] = {}
+        self.lines: asyncio.Queue[LogLine] = asyncio.Queue(maxsize=1000)
+        self.readers: dict[str, asyncio.Task[None]] = {}
+
+    async def watch(self) -> None:
+        tail = 0
+        while True:
+            try:
+                pods = await sources(self._session, self._cluster)
+            except PgherdError as error:
+                pods = {}
+                await self._warn(self._cluster, error)
+            self.readers = {pod: reader for pod, reader in self.readers.items() if not reader.done()}
+            for pod in pods.keys() - self.readers.keys():
+                if self._source in ("", pod):
+                    self.readers[pod] = asyncio.create_task(self._read(pod, LogOptions(pods[pod], True, tail)))
+            tail = MISSED
+            await asyncio.sleep(RELIST)
+
+    async def _read(self, pod: str, options: LogOptions) -> None:
+        seen, is_new = self._seen.get(pod, self._began), not options.tail
+        try:
+            async for line in stream(self._session, pod, options):
+                if is_new := is_new or (line.time or BEFORE_ALL) > seen:
+                    self._seen[pod] = max(line.time or seen, self._seen.get(pod, seen))
+                    self._errors.pop(pod, None)
+                    await self.lines.put(line)
+        except PgherdError as error:
+            await self._warn(pod, error)
+
+    async def _warn(self, source: str, error: PgherdError) -> None:
+        if self._errors.get(source) != str(error):
+            self._errors[source] = str(error)
+            await self.lines.put(LogLine(source, datetime.now(UTC), "WARNING", str(error)))
+
+
+async def _stop(tasks: Sequence[asyncio.Task[None]]) -> None:
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
 
 
 def _time(line: str) -> tuple[datetime | None, str]:

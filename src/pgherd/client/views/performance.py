@@ -32,6 +32,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.fixes import Circumstances, applicable, still_holding
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
+from pgherd.client.views.sessions import LongStatement, long_statements, sessions_of
 from pgherd.client.views.stopped import no_server
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
@@ -76,6 +77,8 @@ class Performance:
     report: Report
     others: Sequence[str] = ()
     note: str = ""
+    long_statements: Sequence[LongStatement] = ()
+    """The statements that run now on any member that was asked. A past time has none."""
 
     @property
     def other_changes(self) -> list[Change]:
@@ -94,7 +97,10 @@ async def read_performance(session: Session, name: str, question: Question) -> P
         raise no_server(manifest, members, "has no pods")
     names = [members.find(question.member).name] if question.member else [row.name for row in members.rows]
     at = round(max(0, question.at.timestamp())) if question.at else None
-    reports = await _reports(session, names, SamplesArguments(seconds=question.seconds, at=at))
+    reports, clients = await asyncio.gather(
+        _reports(session, names, SamplesArguments(seconds=question.seconds, at=at)),
+        sessions_of(session, members, () if question.at else names),
+    )
     leader = members.leader.name if members.leader and members.leader.name in names else names[0]
     note = ""
     if question.at is None and not reports.get(leader, Report()).at:
@@ -109,7 +115,8 @@ async def read_performance(session: Session, name: str, question: Question) -> P
     nodes = {row.node for row in members.rows if row.ready}
     cluster = Circumstances(manifest["spec"], len(nodes), blocking)
     answer.causes = tuple(_addressed(applicable(cause, cluster), name, replica) for cause in answer.causes)
-    return Performance(member, answer, [row.name for row in members.rows if row.name != member], note)
+    others = [row.name for row in members.rows if row.name != member]
+    return Performance(member, answer, others, note, long_statements(name, clients))
 
 
 async def read_incidents(session: Session, name: str) -> list[Incident]:

@@ -7,7 +7,7 @@ import time
 from collections.abc import AsyncIterator, Iterable, Mapping
 from dataclasses import dataclass
 
-from pgherd.client.views.log_lines import LogLine, follow, is_routine, last_lines, sources
+from pgherd.client.views.log_lines import LogLine, follow, last_lines, sources
 from pgherd.client.views.overview import find
 from pgherd.ui.page_request import Page, PageRequest
 
@@ -35,7 +35,7 @@ class Filter:
     source: str = ""
 
     def fits(self, line: LogLine) -> bool:
-        if not (self.level or self.text) and is_routine(line.text):
+        if not (self.level or self.text) and line.is_routine:
             return False
         bad_enough = self.level in ("", "all") or line.severity in ("error", self.level)
         return bad_enough and self.text.lower() in f"{line.source} {line.text}".lower()

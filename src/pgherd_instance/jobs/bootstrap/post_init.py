@@ -40,6 +40,7 @@ logger = logging.getLogger(__name__)
 # Advisory lock that serializes concurrent runs: "pgherd" in ASCII.
 LOCK = 0x706768657264
 _SETTINGS = {
+    "application_name": "pgherd",
     "synchronous_commit": "local",
     "search_path": "pg_catalog",
     "statement_timeout": "0",

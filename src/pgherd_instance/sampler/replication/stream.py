@@ -10,14 +10,14 @@ import psycopg
 from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.sampler.replication.reading import Obstacle, Offer, Reading
-from pgherd_instance.sampler.server import APPLICATION
+from pgjobs.log_records import SAMPLER
 from pgjobs.replication import Cause
 from pgjobs.values import parse_lsn
 
 LONGEST_SILENCE = 33.0
 """Seconds between two messages of a quiet source. A receiver asks for one after half of ``wal_receiver_timeout``."""
 LOGIN = {
-    "application_name": APPLICATION,
+    "application_name": SAMPLER,
     "connect_timeout": "4",
     "tcp_user_timeout": "4000",
     "keepalives_idle": "4",

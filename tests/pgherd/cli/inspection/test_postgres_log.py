@@ -12,10 +12,11 @@ from typing import Any
 
 import pytest
 
-from pgherd.cli.inspection.logs import END_OF_FILES, omissions, read_since, search_output
+from pgherd.client.views.log_search import END_OF_FILES, omissions, read_since, search_output
 from pgherd.errors import PgherdError
 from pgherd_instance.postgres import postgres_log
 from pgjobs.csv_log import PIECE
+from pgjobs.log_records import COLUMNS
 from pgjobs.queries import LogArguments, LogExcerpt
 
 Reader = Callable[[Path, LogArguments], LogExcerpt]
@@ -27,7 +28,7 @@ def row(clock: str, role: str, severity: str, message: str) -> list[str]:
 
 
 CHANGE = row("11:00:00.000 UTC", "steward", "LOG", "statement: alter table entries\nadd note text")
-SHOWN = "2020-03-02 11:00:00.000 UTC [7] steward@ledger LOG:  statement: alter table entries\nadd note text"
+SHOWN = "2020-03-02 11:00:00.000 UTC [7] steward@ledger LOG:  statement: alter table entries\n\tadd note text"
 LOGIN = row("12:30:00.000 UTC", "postgres", "LOG", "connection authorized")
 
 
@@ -63,6 +64,16 @@ def test_a_cut_is_reported(tmp_path: Path, read: Reader) -> None:
     excerpt = read(tmp_path, LogArguments(lines=1))
     assert excerpt.records == [SHOWN]
     assert [*omissions(excerpt)] == ["records before the last 1 are left out. To see them, raise --tail"]
+
+
+@pytest.mark.parametrize("read", [postgres_log.search, with_shell])
+def test_routine_records_do_not_count_towards_the_cut(tmp_path: Path, read: Reader) -> None:
+    own = row("12:30:00.000 UTC", "admin", "LOG", "statement: GRANT a TO b")
+    own[COLUMNS.index("application_name")] = "pgherd"
+    write(tmp_path, CHANGE, *[own] * 5)
+    excerpt = read(tmp_path, LogArguments(lines=1, hides_routine=True, superuser="admin"))
+    assert (excerpt.records, excerpt.routine) == ([SHOWN], 5)
+    assert [*omissions(excerpt)] == ["routine records of pgherd's own programs are left out. To see them, pass --raw"]
 
 
 def test_a_record_far_from_the_end_is_found_or_reported_as_not_searched(tmp_path: Path) -> None:

@@ -113,7 +113,7 @@ def test_a_file_is_loaded_and_dumped(team: Team, tmp_path: Path) -> None:
     team.people.user.spawn("psql", NAME, "foo", "-c", "DROP OWNED BY pgherd_owner_foo; DROP ROLE pgherd_owner_foo")
 
 
-@covers("logs", "psql", "connect", "pg logs", "pg connect", "slow", "advise", "cancel", "terminate")
+@covers("logs", "psql", "connect", "pg logs", "pg connect", "slow", "advise", "sessions", "cancel", "terminate")
 def test_sessions_and_logs(team: Team) -> None:
     user = team.people.user
     assert user.run("logs", NAME, "--tail", "5").out
@@ -135,7 +135,9 @@ def test_sessions_and_logs(team: Team) -> None:
         assert "autovacuum_freeze_max_age" not in logged, "pgherd's own queries are no slow statements"
         pid = str(session.info.backend_pid)
         session.pgconn.send_query(b"SELECT pg_sleep(600)")
-        user.run("cancel", NAME, pid, "--yes")
+        assert pid in user.run("sessions", NAME).out.split()
+        sent = user.run("cancel", NAME, pid, "--yes", "-o", "json").data
+        assert (sent["author"].startswith("system:serviceaccount:"), sent["notRecorded"]) == (True, "")
         assert [result.error_field(DiagnosticField.SQLSTATE) for result in iter(session.pgconn.get_result, None)] == [
             b"57014"
         ]

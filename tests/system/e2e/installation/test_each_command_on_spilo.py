@@ -41,6 +41,7 @@ WORKING = {
     "why {name}": "",
     "history {name}": "work_mem",
     "slow {name}": "",
+    "sessions {name}": "STATEMENT",
     "advise {name}": "",
     "report {name} --file {folder}/report.tar.gz": "",
     "cancel {name} {pid} --yes": "",
