@@ -154,7 +154,7 @@ JOB_REPORT = _annotation(
     _MEMBER,
     _POD | _OPERATOR,
     "The last report of this kind of job, as JSON. Restores and rollbacks share that of upgrades.",
-    ("upgrade", "transfer", "migrate", "refresh"),
+    ("upgrade", "transfer", "migrate", "masking"),
 )
 UPGRADE_SCRIPT_REPORT = _annotation(
     "pgherd.io/upgrade-script",

@@ -31,6 +31,7 @@ QUERIES = {
     pgjobs.SEARCH_LOG: "postgres.postgres_log:answer",
     pgjobs.READ_SAMPLES: "sampler.slow:answer",
     pgjobs.END_MIGRATION: "jobs.migration.conversations:end",
+    pgjobs.CHECK_MASKING: "jobs.masking.main:check",
 }
 """Kind → function that takes the request and returns what JSON can hold. It raises InstanceError for the caller."""
 JOBS = {
@@ -39,6 +40,7 @@ JOBS = {
     pgjobs.ROLLBACK: "jobs.logical_upgrade.begin:ROLLBACK",
     pgjobs.RESTORE: "jobs.restore.job:JOB",
     pgjobs.TRANSFER: "jobs.transfer.main:JOB",
+    pgjobs.REFRESH: "jobs.masking.main:JOB",
 }
 """Kind → its :class:`~pgherd_instance.jobs.runner.JobType`. The result of a request is True if it had an effect."""
 CONVERSATIONS = {
@@ -49,6 +51,7 @@ CONVERSATIONS = {
 STREAMS = {
     pgjobs.DUMP: "jobs.one_database.streams:send_dump",
     pgjobs.LOAD: "jobs.one_database.streams:receive_dump",
+    pgjobs.DUMP_MASKED: "jobs.masking.main:send_dump",
 }
 """Kind → function like those of the queries, which also exchanges a file with the caller."""
 

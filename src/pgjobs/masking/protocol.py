@@ -1,4 +1,4 @@
-"""The query ``check-masking`` and the job ``refresh``. Both run in the source's primary.
+"""The query ``check-masking`` and the job ``masking``. Both run in the source's primary.
 
 Invariant: only the job's request has the receiver's password. The pod keeps it in memory, and no report repeats it.
 
@@ -29,6 +29,13 @@ class Masking(Struct, frozen=True, kw_only=True):
     def as_query(self) -> Request:
         """Return the request whose result is a :class:`Survey`. It reads only catalogs."""
         return Request.of(CHECK_MASKING, self)
+
+
+class MaskedDump(Struct, frozen=True, kw_only=True):
+    """The arguments of the stream ``dump-masked``. An older image would ignore a new option of ``dump``."""
+
+    masking: Masking
+    is_compressed: bool = False
 
 
 class Locale(Struct, frozen=True, kw_only=True):

@@ -22,7 +22,7 @@ AREAS = {
     "etcd": ["pgherd_instance/dcs/*"],
     "backups": [
         "pgarchive/*",
-        *(f"pgherd_instance/jobs/{job}/*" for job in ("backup", "copy", "dumps", "one_database", "restore")),
+        *(f"pgherd_instance/jobs/{job}/*" for job in ("backup", "copy", "dumps", "masking", "one_database", "restore")),
     ],
     "disasters": [],
     "namespaces": [],

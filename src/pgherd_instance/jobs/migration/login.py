@@ -80,12 +80,13 @@ def create(connection: Connection, user: str, settings: MigrationSettings, param
         for (database,) in connection.execute(_LACKS_CONNECT, [acts_as, user]).fetchall():
             connection.execute(sql.SQL("GRANT CONNECT ON DATABASE {} TO {}").format(sql.Identifier(database), role))
         for name, value in {"role": acts_as, **inherited, **parameters}.items():
-            values = sql.SQL(", ").join(map(sql.Literal, _split_names(value) if name in _LIST_PARAMETERS else [value]))
+            values = sql.SQL(", ").join(map(sql.Literal, split_names(value) if name in _LIST_PARAMETERS else [value]))
             connection.execute(sql.SQL("ALTER ROLE {} SET {} = {}").format(role, sql.Identifier(name), values))
     return login
 
 
-def _split_names(listed: str) -> list[str]:
+def split_names(listed: str) -> list[str]:
+    """Return the names in the stored value of a setting such as ``search_path``."""
     found = re.findall(r'"((?:[^"]|"")*)"|([^,\s]+)', listed)
     return [plain or quoted.replace('""', '"') for quoted, plain in found] or [""]
 

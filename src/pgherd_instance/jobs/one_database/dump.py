@@ -68,7 +68,7 @@ def content(server: Server, arguments: DumpArguments) -> Iterator[bytes]:
 def with_notes(server: Server, arguments: DumpArguments) -> tuple[DumpNotes, Iterator[bytes]]:
     """Like :func:`content`, with what a load cannot do."""
     with server.session(arguments.database, "dump") as session:
-        schemas = [identifier(name) for (name,) in session.execute(_HELPER_SCHEMAS, [own_objects.HELPERS])]
+        schemas = helper_schemas(session)
         extensions = [name for (name,) in session.execute(_UNUSED_EXTENSIONS, [list(own_objects.EXTENSIONS)])]
         if (
             identifier(spilo_objects.SCHEMA) in schemas
@@ -102,6 +102,11 @@ def with_notes(server: Server, arguments: DumpArguments) -> tuple[DumpNotes, Ite
         pieces = _edited(pieces, _CRON_HELPER, rb"CREATE OR REPLACE \1")
     pieces = without_versions(_portable(pieces, omitted))
     return notes, compress(METHODS["gzip"], None, pieces) if arguments.format is DumpFormat.GZIP else pieces
+
+
+def helper_schemas(session: Connection) -> list[str]:
+    """Return the quoted names of the schemas that hold only helper objects."""
+    return [identifier(name) for (name,) in session.execute(_HELPER_SCHEMAS, [own_objects.HELPERS])]
 
 
 def _has_idle_cron(session: Connection) -> bool:

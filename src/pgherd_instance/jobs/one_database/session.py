@@ -130,13 +130,13 @@ def begin(server: Server, arguments: LoadArguments) -> Iterator[LoadSession]:
         owner = desired = _owner(superuser, arguments.role)
         if _is_powerful(superuser, desired):
             owner = cleanup.enter_context(_stand_in(superuser, desired))
-        cleanup.callback(_remove, keywords, user)
+        cleanup.callback(remove_role, keywords, user)
         credentials = login.create(
             superuser, user, MigrationSettings(database=arguments.database, role=owner), _PARAMETERS
         )
         names = map(sql.Identifier, (arguments.database, user))
         superuser.execute(sql.SQL("GRANT CONNECT ON DATABASE {} TO {}").format(*names))
-        connection = cleanup.enter_context(contextlib.closing(_log_in(keywords, credentials)))
+        connection = cleanup.enter_context(contextlib.closing(log_in(keywords, credentials, "pgherd load")))
         connection.execute("SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'")
         connection.execute("BEGIN")
         if sessions.value(connection, "SHOW transaction_read_only") == "on":
@@ -184,13 +184,13 @@ def _stand_in(superuser: login.Connection, owner: str) -> Iterator[str]:
             superuser.execute(sql.SQL("DROP ROLE {}").format(role))
 
 
-def _log_in(keywords: dict[str, str], credentials: Login) -> login.Connection:
+def log_in(keywords: dict[str, str], credentials: Login, application: str) -> login.Connection:
     """Try the socket and then TCP, because a user's ``pg_hba`` may allow only one of them."""
     reason = ""
     for host in (keywords["host"], "127.0.0.1"):
         # The pod's PGOPTIONS would override the settings of the role.
         own = {"host": host, "user": credentials.user, "password": credentials.password, "options": ""}
-        conninfo = psycopg.conninfo.make_conninfo("", **keywords | own, application_name="pgherd load")
+        conninfo = psycopg.conninfo.make_conninfo("", **keywords | own, application_name=application)
         try:
             return psycopg.connect(conninfo, client_encoding="UTF8", autocommit=True, prepare_threshold=None)
         except psycopg.OperationalError as error:
@@ -199,8 +199,8 @@ def _log_in(keywords: dict[str, str], credentials: Login) -> login.Connection:
     raise InstanceError(f"the temporary role cannot log in: {reason}. To fix: {fix}")
 
 
-def _remove(keywords: dict[str, str], user: str) -> None:
-    """A failure here must not hide the result of the load. The next load removes the role."""
+def remove_role(keywords: dict[str, str], user: str) -> None:
+    """Remove a temporary role. A failure must not hide the result of the work, and the next one removes the role."""
     try:
         login.remove(keywords, user, kept=None)
     except psycopg.Error as error:

@@ -13,13 +13,13 @@ from pgjobs.dumps.protocol import DumpArguments, LoadArguments, LoadState
 
 
 def send_dump(request: Request) -> None:
-    notes, content = dump.with_notes(_server(), request.arguments_as(DumpArguments))
+    notes, content = dump.with_notes(own_server(), request.arguments_as(DumpArguments))
     caller.send(Answer(result=notes))
     caller.send_file(content)
 
 
 def receive_dump(request: Request) -> LoadState:
-    return load.load(_server(), request.arguments_as(LoadArguments), caller.receive_file(), _report)
+    return load.load(own_server(), request.arguments_as(LoadArguments), caller.receive_file(), _report)
 
 
 def _report(state: LoadState) -> None:
@@ -30,6 +30,6 @@ def _report(state: LoadState) -> None:
         list(caller.receive_file())
 
 
-def _server() -> Server:
+def own_server() -> Server:
     layout = InstanceLayout.configured(connection.patroni())
     return Server(connection.local(), connection.programs(), layout.data, layout.root)

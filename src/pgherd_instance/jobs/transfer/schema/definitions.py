@@ -12,8 +12,8 @@ import hashlib
 import re
 import subprocess
 import tempfile
-from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from psycopg import sql
@@ -131,10 +131,27 @@ def programs_for(own: Path, major: int) -> Path | None:
 
 def entries_of(database: Database, file: str) -> list[Entry]:
     """Read an :func:`archive`."""
-    script = _run(database, "pg_restore", "--verbose", "--no-tablespaces", "--file=-", file)
+    entries = parsed(lambda *arguments: _run(database, "pg_restore", *arguments, file), str(database))
+    return [
+        replace(entry, early=_is_early(entry))
+        for entry in entries
+        if entry.kind not in ("TRIGGER", "EVENT TRIGGER") or f" {PREFIX}" not in f" {entry.name}"
+    ]
+
+
+def _is_early(entry: Entry) -> bool:
+    # The target finds changed rows through the index of the replica identity.
+    is_identity = entry.is_index and bool(re.search("PRIMARY KEY|REPLICA IDENTITY", entry.statement))
+    # Attaching a partition creates the indexes that it lacks, and their own entries would then fail.
+    return (entry.early and entry.kind != "TABLE ATTACH") or is_identity
+
+
+def parsed(pg_restore: Callable[..., str], database: str) -> list[Entry]:
+    """Return the entries of the archive that ``pg_restore`` reads. Those of the section pre-data are early."""
+    script = pg_restore("--verbose", "--no-tablespaces", "--file=-")
     script = b"".join(without_versions([script.encode()])).decode()
-    everything = _listed(_run(database, "pg_restore", "--list", file))
-    early = _listed(_run(database, "pg_restore", "--list", "--section=pre-data", file))
+    everything = _listed(pg_restore("--list"))
+    early = _listed(pg_restore("--list", "--section=pre-data"))
     *_, end = TRAILER.finditer(script)
     _, *parts = HEADER.split(script[: end.start()])
     numbers = parts[::8]
@@ -143,19 +160,13 @@ def entries_of(database: Database, file: str) -> list[Entry]:
     entries: dict[str, Entry] = {}
     for start in range(0, len(parts), 8):
         number, catalog, oid, needs, name, kind, schema, text = parts[start : start + 8]
-        if kind in ("TRIGGER", "EVENT TRIGGER") and f" {PREFIX}" in f" {name}":
-            continue
         key = f"{kind} {name}"[:500] + ("" if schema == "-" else f" in schema {schema}")
         while key in entries:
             key += "+"
         statement = NEXT_SETTINGS.sub("", text).strip()
-        # The target finds changed rows through the index of the replica identity.
-        is_identity = kind in ("INDEX", "CONSTRAINT") and bool(re.search("PRIMARY KEY|REPLICA IDENTITY", statement))
-        # Attaching a partition creates the indexes that it lacks, and their own entries would then fail.
-        is_early = (number in early and kind != "TABLE ATTACH") or is_identity
         needed = frozenset((needs or "").split())
         address = (int(catalog), int(oid))
-        entries[key] = Entry(key, kind, statement, is_early, schema, name, number, needed, address)
+        entries[key] = Entry(key, kind, statement, number in early, schema, name, number, needed, address)
     return list(entries.values())
 
 
