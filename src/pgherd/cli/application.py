@@ -38,7 +38,7 @@ from pgherd.client.go_flags import unix_flags
 GROUPS = {
     "Everyday": "up create get status psql connect plan apply logs console",
     "Change": "set scale wait upgrade rehearse migrate now hibernate wake delete",
-    "Back up and copy": "backup backups restore clone recover dump load import export",
+    "Back up and copy": "backup backups restore clone recover dump load masking import export",
     "Investigate": "why history slow sessions advise report doctor",
     "Operate": "switchover failover restart reload rebuild move pause resume promote demote cancel terminate",
     "Log in": "password login rotate",

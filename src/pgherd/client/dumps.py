@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncIterable, AsyncIterator, Callable
+from dataclasses import dataclass
 from typing import Any
 
 import msgspec
@@ -13,14 +14,46 @@ import pgjobs
 from pgherd.errors import JobError, PgherdError, UnknownJob, Unreachable
 from pgherd.kube.conversation import Conversation
 from pgjobs.dumps.protocol import END, HEARTBEAT, LENGTH, DumpArguments, DumpNotes, LoadArguments, LoadState, frame
+from pgjobs.masking.protocol import MaskedDump
 
 SILENCE = 120.0
 """Seconds without a report after which a loading pod counts as gone."""
 
 
+@dataclass(frozen=True)
+class Dumped:
+    """A complete dump in a local file."""
+
+    database: str
+    file: str
+    size: int
+    """Bytes of the file."""
+    is_masked: bool
+    omitted: tuple[str, ...]
+    """What a database lacks if it is loaded from the file."""
+
+
+@dataclass(frozen=True)
+class Loaded:
+    """A committed load."""
+
+    database: str
+    owner: str
+    """The role that owns the new objects."""
+    tables: int
+    rows: int
+    skipped: dict[str, int]
+    """The number of skipped statements for each reason."""
+
+
 async def begin_dump(pod: Conversation, arguments: DumpArguments) -> DumpNotes:
     """Ask for the dump, which :func:`dump` then reads. Raises PgherdError."""
     return msgspec.convert(await _begin(pod, pgjobs.Request.of(pgjobs.DUMP, arguments)) or {}, DumpNotes)
+
+
+async def begin_masked_dump(pod: Conversation, arguments: MaskedDump) -> DumpNotes:
+    """Like :func:`begin_dump`. The pod refuses before the first row if a column has no rule."""
+    return msgspec.convert(await _begin(pod, pgjobs.Request.of(pgjobs.DUMP_MASKED, arguments)), DumpNotes)
 
 
 async def dump(pod: Conversation) -> AsyncIterator[bytes]:

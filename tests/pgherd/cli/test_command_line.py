@@ -29,6 +29,7 @@ COMMANDS += [
     "recover",
     "dump",
     "load",
+    "masking",
     "console",
     "login",
     "connect",

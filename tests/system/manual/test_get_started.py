@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import shlex
 
@@ -110,7 +111,10 @@ def test_databases() -> None:
 def test_dumps() -> None:
     with reading("dumps.md") as reader:
         reader.run("kind: postgresql")
-        reader.sql(orders(50_000) + "CREATE TABLE customers AS SELECT generate_series(1, 2000) AS id", user="shop")
+        customers = """
+            CREATE TABLE customers (id int PRIMARY KEY, email text, last_name text, born date);
+            INSERT INTO customers SELECT n, n || '@mail.org', 'Smith', '1984-05-06' FROM generate_series(1, 2000) n"""
+        reader.sql(orders(50_000) + customers, user="shop")
         reader.run("pgherd load")
         assert reader.sql(COUNT, database="staging") == 50_000
         reader.compare("already exists", reader.shell("pgherd load acid-shop -d staging -f shop.sql.gz", status=1))
@@ -123,6 +127,15 @@ def test_dumps() -> None:
         reader.write("rows.sql", "INSERT INTO orders VALUES (1);\n")
         reader.run("rows.sql")
         assert reader.sql(COUNT, database="staging") == 1
+
+        assert "has no rules for shop" in reader.shell("pgherd dump acid-shop -d shop --masked -f no.sql", status=1)
+        reader.run("pgherd masking", status=1)
+        reader.run("--masked")
+        reader.shell("pgherd load acid-shop -d staging -f masked.sql.gz --replace --yes && test ! -e no.sql")
+        assert json.loads(reader.shell("pgherd masking acid-shop -d shop -o json"))["obstacles"] == []
+        assert (
+            reader.sql("SELECT count(*) FROM customers WHERE email ~ '@example.invalid$'", database="staging") == 2000
+        )
 
         with like_rds(18) as rds:
             run(rds, "postgres", orders(4) + "GRANT ALL ON orders TO rdsadmin; GRANT ALL ON SCHEMA public TO master")

@@ -1,1 +1,1 @@
-"""``pgherd dump`` and ``pgherd load``. The pod does the work, so this machine needs no PostgreSQL."""
+"""``pgherd dump``, ``load`` and ``masking``. The pod does the work, so this machine needs no PostgreSQL."""

@@ -12,6 +12,7 @@ from pgherd.cli import output
 from pgherd.cli.dumps import files
 from pgherd.cli.dumps.meter import Meter
 from pgherd.cli.invocation import Invocation, confirm
+from pgherd.cli.output import Format
 from pgherd.cli.psql import primary
 from pgherd.client import dumps
 from pgherd.client.objects import Object
@@ -25,7 +26,9 @@ from pgjobs.dumps.protocol import LoadArguments, LoadState
 from pgjobs.sql_quoting import unquoted
 
 
-async def load(invocation: Invocation, name: str, file: str, arguments: LoadArguments, *, yes: bool) -> None:
+async def load(
+    invocation: Invocation, name: str, file: str, arguments: LoadArguments, *, yes: bool, form: Format
+) -> None:
     if file == files.STANDARD and sys.stdin.isatty():
         raise PgherdError("there is no dump to load. To fix: pass -f FILE, or use a pipe")
     content, size = files.read(file)
@@ -45,6 +48,7 @@ async def load(invocation: Invocation, name: str, file: str, arguments: LoadArgu
     loaded = f"{_counted(result.tables, 'table')} with {_counted(result.rows, 'row')}"
     output.say(f"loaded {loaded} into {database} in {meter.elapsed}, as {result.owner}")
     _show_notes(cluster, database, result)
+    output.result(dumps.Loaded(database, result.owner, result.tables, result.rows, result.skipped), form)
 
 
 async def _load_with_progress(

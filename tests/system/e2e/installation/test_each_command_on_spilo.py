@@ -70,6 +70,7 @@ WORKING = {
 REFUSED = {
     "dump": "{name} -d shop -f {folder}/dump.sql",
     "load": "{name} -d app -f {folder}/change.sql --yes",
+    "masking": "{name} -d shop",
     "migrate": "{name} -d app -f {folder}/change.sql",
     "rehearse": "{name} -d app -f {folder}/change.sql",
     "import": "{name} --from postgresql://postgres@{name}/shop --check",
