@@ -44,6 +44,7 @@ def test_a_shared_method_names_all_its_patches(found: dict[str, dict[str, list[s
         "features/full_volume.py",
         "features/upgrade_pause.py",
         "features/right_to_lead.py",
+        "features/member_settings.py",
         "fixes/wal_summaries.py",
         "features/idle_slots.py",
         "features/client_slots.py",

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from pgarchive.choose import Choice, Target, all_windows, choose
+from pgarchive.codec.codec import codec_of
 from pgarchive.contents import Tail
 from pgarchive.names import Segment, Timeline
 from pgarchive.system.numbers import DEFAULT_SCHEDULE as SCHEDULE
@@ -25,12 +26,14 @@ from pgherd_instance.jobs.backup.base_backups import (
     choose_member,
     decide,
     duty_of,
+    key_expiry,
     key_warning,
     settings_of,
 )
 from pgherd_instance.jobs.backup.soundness import Soundness, UnarchivedWal, has_gap
 from pgherd_instance.jobs.copy.from_archive import Leader, too_far
 from pgherd_instance.system import supervision
+from tests.pgarchive.keyrings import keyring, secret_key
 from tests.pgarchive.timelines import contents, full_backup, increment_on, time_of
 
 LAST = datetime(2026, 1, 5, 1, tzinfo=UTC)
@@ -266,6 +269,17 @@ def test_a_check_that_finds_the_same_changes_no_tag(tmp_path: Path) -> None:
     before = archive_status.tag(data)
     archive_status.record_backups(data, Check(contents([full_backup(2)], range(9)), began=time_of(9)))
     assert (archive_status.tag(data), before["overdue"]) == (before, False)
+
+
+def test_the_tag_has_the_end_of_the_key(tmp_path_factory: pytest.TempPathFactory) -> None:
+    with keyring(tmp_path_factory.mktemp("key"), created="20240101T000000", lifetime="2y") as home:
+        pgp = secret_key(home)
+    sodium = {"WALG_LIBSODIUM_KEY": "a password that is long enough, and more"}
+    data = tmp_path_factory.mktemp("volume") / "data"
+    for variables, end in ((pgp, "2025-12-31T00:00:00Z"), (sodium, "never"), ({}, None)):
+        archive_status.record_backups(data, Check(SINCE), key_expires=key_expiry(codec_of(variables)))
+        archive_status.record_check(data, Check(SINCE))
+        assert archive_status.read(data).get("key_expires") == end
 
 
 def test_a_key_is_named_a_month_before_it_expires() -> None:
