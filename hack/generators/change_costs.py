@@ -40,6 +40,7 @@ LATER: Mapping[str, Cost] = {
     "spec.postgresql.parameters": Cost.PARAMETER,
     "spec.postgresql.tuning": Cost.RELOAD,
     "spec.patroni.pg_hba": Cost.BY_IMAGE,
+    **{f"spec.backup.{field}": Cost.BY_IMAGE for field in ("retain", "copy.retain", "expireEarlierVersions")},
     "spec.walVolume": Cost.ROLLING_UPDATE,
     **{f"spec.walVolume.{field}": Cost.NOTHING for field in ("size", "maxSize", "storageClass")},
     "spec.streams": Cost.RELOAD_OR_RESTART,

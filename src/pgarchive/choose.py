@@ -125,7 +125,8 @@ class Window:
     """A recovery window: any point in time from ``start`` to ``end`` can be restored.
 
     ``backup`` is its oldest backup. ``start_lsn`` and ``end_lsn`` are the same bounds as LSNs. ``missing`` is the WAL
-    file whose lack ends the window, although later ones are archived.
+    file whose lack ends the window, although later ones are archived. A ``kept`` window is what the retention has left
+    of permanent backups, so the gap after it is no damage.
     """
 
     start: datetime
@@ -134,6 +135,7 @@ class Window:
     end_lsn: int
     backup: str
     missing: str = field(default="", compare=False)
+    kept: bool = field(default=False, compare=False)
 
 
 def choose(contents: Contents, target: Target) -> Choice | Impossible:
@@ -271,6 +273,7 @@ def windows(contents: Contents, timeline: Timeline) -> Sequence[Window]:
     """Return the recovery windows, oldest first. Gaps in the WAL separate them."""
     runs = contents.runs(timeline)
     found: dict[Run, Window] = {}
+    expiring = {contents.run_of(backup, runs) for backup in contents.backups if not backup.permanent}
     for backup in sorted(contents.backups, key=lambda backup: backup.finish_lsn):
         run = contents.run_of(backup, runs)
         if (
@@ -283,6 +286,9 @@ def windows(contents: Contents, timeline: Timeline) -> Sequence[Window]:
             end = max(run.ends, backup.finished)
             missing = str(run.missing) if contents.is_cut_off(timeline, run) else ""
             found[run] = Window(backup.finished, end, backup.finish_lsn, run.end_lsn, backup.name, missing)
+    for run in list(found)[:-1]:
+        if run not in expiring:
+            found[run] = replace(found[run], missing="", kept=True)
     return tuple(found.values())
 
 

@@ -124,6 +124,11 @@ def held(store: Store, now: datetime) -> frozenset[str]:
     return frozenset(backup for _, backup, expiry in _listed(store) if expiry > now)
 
 
+def held_until(store: Store, now: datetime) -> datetime | None:
+    """Return the end of the last hold, or None if nothing is held at this time of the store. Raises Unavailable."""
+    return max((expiry for _, _, expiry in _listed(store) if expiry > now), default=None)
+
+
 def delete_expired(store: Store, now: datetime) -> None:
     """Delete the holds that their readers have left behind, if the store allows it. Raises Unavailable."""
     if names := [name for name, _, expiry in _listed(store) if expiry <= now]:

@@ -35,6 +35,7 @@ CHECK_TRANSFER, COMPARE_TRANSFER, ABANDON_TRANSFER = "check-transfer", "compare-
 READ_TRANSFER, FIND_TRANSFER = "read-transfer", "find-transfer"
 REQUEST_BACKUP, READ_ARCHIVE, READ_SAMPLES, SEARCH_LOG = "request-backup", "read-archive", "read-samples", "search-log"
 END_MIGRATION, PREVIEW_ROLLBACK = "end-migration", "preview-rollback"
+RELEASE_BACKUP = "release-backup"
 """Kinds of queries."""
 MIGRATE, REHEARSE = "migrate", "rehearse"
 """Kinds of conversations (:mod:`pgjobs.migration`)."""

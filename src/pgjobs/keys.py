@@ -375,6 +375,9 @@ JOB_POD_ENDED = _annotation(
 LAST_LEADER_NUMBER = _annotation(
     "pgherd.io/led", _CLAIM, _OPERATOR, "The member was the last leader. The highest number of a cluster wins."
 )
+ARCHIVE_OF = _label(
+    "pgherd.io/archive-of", "ConfigMap", _COMMAND, "The name of a deleted cluster. The ConfigMap names its own store."
+)
 ONLY_COPY = _label(
     "pgherd.io/only-copy",
     _CLAIM,

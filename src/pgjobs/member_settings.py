@@ -5,9 +5,13 @@ The settings are in ``postgresql.pgherd``, which Patroni passes on unread. Chang
 
 from __future__ import annotations
 
+import base64
 import hashlib
+import json
+import zlib
 from collections.abc import Mapping
 from enum import StrEnum
+from typing import Any
 
 SECTION = "pgherd"
 ZONES = "zones"
@@ -22,6 +26,15 @@ STOP_AT = "stop_at"
 """Time in ISO 8601 before which a standby leader stops its replay."""
 KEPT_DEFAULTS = "kept_defaults"
 """The earlier defaults that the cluster keeps. Each backup has a copy, which the report of a recovery repeats."""
+RETENTION = "retention"
+"""The values of :data:`RETENTION_VARIABLES`, which replace the pod's own. An empty one means the default."""
+OWN_VALUE = "own"
+"""The value of a variable that the operator cannot read, so that the pod's own applies."""
+RETAIN, RETAIN_IN_COPY = "BACKUP_NUM_TO_RETAIN", "COPY_BACKUP_NUM_TO_RETAIN"
+EXPIRE_EARLIER = "PGARCHIVE_EXPIRE_EARLIER_VERSIONS"
+RETENTION_VARIABLES = (RETAIN, RETAIN_IN_COPY, EXPIRE_EARLIER)
+MANIFEST = "manifest"
+"""What the members store in the archive, :func:`packed`: ``manifest``, and the paths of the ``withheld`` values."""
 
 KNOWS_TAG = "settings"
 """Tag of a member whose image reads the section."""
@@ -35,8 +48,14 @@ STOP_TAG = "replayStop"
 
 
 def settings_digest(dynamic: Mapping[str, object]) -> str:
-    """Return a digest of the section ``postgresql``, which has the parameters, the access rules and these settings."""
-    return hashlib.sha256(repr(_comparable(dynamic.get("postgresql"))).encode()).hexdigest()[:12]
+    """Return a digest of the section ``postgresql``, which has the parameters, the access rules and these settings.
+
+    It omits :data:`MANIFEST`, which follows each edit and has no effect that a user could wait for.
+    """
+    postgresql = dynamic.get("postgresql")
+    if isinstance(postgresql, Mapping) and isinstance(own := postgresql.get(SECTION, {}), Mapping):
+        postgresql = {**postgresql, SECTION: {key: value for key, value in own.items() if key != MANIFEST}}
+    return hashlib.sha256(repr(_comparable(postgresql)).encode()).hexdigest()[:12]
 
 
 def _comparable(value: object) -> object:
@@ -50,3 +69,16 @@ class StopState(StrEnum):
     REPLAYING = "replaying"
     STOPPED = "stopped"
     TOO_LATE = "too late"
+
+
+def packed(document: Mapping[str, Any]) -> str:
+    """Return a document as one short string. Patroni would merge a mapping into the previous one."""
+    return base64.b64encode(zlib.compress(json.dumps(document).encode())).decode()
+
+
+def unpacked(setting: object) -> dict[str, Any] | None:
+    """Reverse :func:`packed`. Return None for any other value."""
+    try:
+        return dict(json.loads(zlib.decompress(base64.b64decode(str(setting)))))
+    except (ValueError, TypeError, zlib.error):
+        return None

@@ -87,3 +87,39 @@ class ArchiveEntry(TypedDict):
     owner: NotRequired[Mapping[str, Any] | None]
     foreign: NotRequired[bool]
     """True if the cluster that asks may not write to this archive."""
+
+
+class StoredCluster(TypedDict):
+    """One cluster's whole archive, in the result of ``read-archive --find``."""
+
+    name: str
+    uid: str
+    """The uid in its path, if any."""
+    location: Mapping[str, Any]
+    owner: Mapping[str, Any] | None
+    description: Mapping[str, Any] | None
+    """The content of :data:`pgjobs.member_settings.MANIFEST`. Earlier versions have stored none."""
+    versions: Sequence[ArchiveEntry]
+    """The major versions that have a base backup, the newest data first."""
+    problem: str
+    """The reason why the other fields are incomplete."""
+
+
+class ErasedArchive(TypedDict):
+    """The result of ``read-archive --erase``. ``copy_problem`` says why the second store keeps its copy."""
+
+    objects: int
+    copy_problem: str
+
+
+class BackupArguments(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The arguments of ``request-backup``."""
+
+    keep: bool = False
+    """Exempt the backup from the retention."""
+
+
+class ReleaseArguments(Struct, frozen=True, kw_only=True):
+    """The arguments of ``release-backup``. Its result is false if no store has kept that backup."""
+
+    backup: str

@@ -14,7 +14,7 @@ from pgarchive.backup import backup
 from pgarchive.commands.backups import describe
 from pgarchive.restore.verify import problems
 from pgarchive.sentinel import Backup
-from pgherd.cli.recovery.backups import backup_notes
+from pgherd.client.recovery.base_backups import backup_notes
 from tests.pgarchive.databases import Source, source
 
 pytestmark = [pytest.mark.system, pytest.mark.usefixtures("current_17")]

@@ -92,13 +92,13 @@ spec:
                   or `any`), `identifier` (fail unless the previous data has this system identifier). `Confirm`: `identifier`
                   (delete only the data with these system identifiers, separated by commas), `diverged` (delete only this
                   copy of diverged commits, which the condition Recovered names), `expired` (set by the operator when the
-                  rollback period is over). `Rotate`: `role` (the role, by default all that have rotation enabled). `Restore`:
-                  `at` (required: the point in time, such as `2026-12-31T14:05:00Z`, or `latest`), `backup` (the backup to
-                  start from), `check` (`true` only runs the checks). `Migrate`: `database` (required: the database that is
-                  migrated), `tool` (the name of the migration''s program), `file` (the name of the migration''s SQL file),
-                  `author` (the user who started the migration, as stated by the command line). `Import`: `id` (set by the
-                  operator), `secretName` (set by the operator). `Export`: `id` (set by the operator), `secretName` (set by
-                  the operator).'
+                  rollback period is over). `Rotate`: `role` (the role, by default all that have rotation enabled). `Backup`:
+                  `keep` (`true` exempts the backup from the retention). `Restore`: `at` (required: the point in time, such
+                  as `2026-12-31T14:05:00Z`, or `latest`), `backup` (the backup to start from), `check` (`true` only runs
+                  the checks). `Migrate`: `database` (required: the database that is migrated), `tool` (the name of the migration''s
+                  program), `file` (the name of the migration''s SQL file), `author` (the user who started the migration,
+                  as stated by the command line). `Import`: `id` (set by the operator), `secretName` (set by the operator).
+                  `Export`: `id` (set by the operator), `secretName` (set by the operator).'
               manifestGeneration:
                 type: integer
                 format: int64

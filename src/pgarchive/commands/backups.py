@@ -256,7 +256,7 @@ def _windows(archive: Archive, timeline: int | None) -> Sequence[Window]:
     return all_windows(contents) if timeline is None else windows(contents, contents.timeline(timeline))
 
 
-def describe_window(window: Window) -> Mapping[str, str]:
+def describe_window(window: Window) -> Mapping[str, Any]:
     """Describe a recovery window for JSON output."""
     from pgjobs.values import format_lsn
 
@@ -266,6 +266,7 @@ def describe_window(window: Window) -> Mapping[str, str]:
         "startLsn": format_lsn(window.start_lsn),
         "endLsn": format_lsn(window.end_lsn),
         **({"missing": window.missing} if window.missing else {}),
+        **({"kept": True} if window.kept else {}),
     }
 
 

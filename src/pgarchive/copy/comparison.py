@@ -16,9 +16,10 @@ from pgarchive.contents import Contents
 from pgarchive.copy import stores
 from pgarchive.copy.missing import Side, missing_objects, wanted_backups
 from pgarchive.copy.state import USUAL_LAG
-from pgarchive.errors import Missing, Refused
+from pgarchive.errors import Damaged, Missing, Refused
 from pgarchive.expiry import retention
 from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY, Segment, is_segment, is_wal_file
+from pgarchive.ownership import description
 from pgarchive.store import Store
 from pgarchive.succession.namesakes import Namesakes
 from pgarchive.survey import survey_backups
@@ -28,7 +29,11 @@ logger = logging.getLogger(__name__)
 
 
 def copy_records(first: Archive, copy: Archive) -> None:
-    """Copy the switches and the writers. Raises Unavailable, NotOwner."""
+    """Copy the switches, the writers and the owner's description. Raises Unavailable, NotOwner."""
+    # A bucket's policy may forbid these objects, or their replacement. That must not stop the copy of the data.
+    with suppress(Refused, Damaged):
+        if described := description.read(first.stores[-1]):
+            description.store(copy.stores[-1], described)
     for source in first.stores:
         for target in copy.stores:
             _copy_directory(source, target, switches.DIRECTORY)

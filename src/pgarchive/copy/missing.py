@@ -4,7 +4,7 @@ Pure. Invariants:
 
 * A sentinel follows its parent, its parts and its WAL. So an interrupted copy lists no partial backup.
 * The latest data becomes restorable first.
-* Nothing is copied that is older than the copy's first chain, or that the copy's retention would delete.
+* Nothing is copied that the copy's retention would delete. Only permanent backups may be older than its first chain.
 * WAL is compared by name, because the same file has other bytes after each encryption.
 """
 
@@ -49,7 +49,7 @@ def wanted_backups(first: Contents, copy: Side, expired: Collection[str] = ()) -
     begun = [backup for backup in sound if copy.backups.get(backup.name)]
     times = [backup.finished for backup in (*copy.contents.backups, *begun) if not backup.permanent]
     since = min((*times, *(backup.finished for backup in newest)), default=None)
-    others = [backup for backup in sound if backup in begun or (since and backup.finished >= since)]
+    others = [backup for backup in sound if backup in begun or backup.permanent or (since and backup.finished >= since)]
     kept = [backup for backup in others if backup.name not in expired]
     return tuple({link.name: link for backup in (*newest, *kept) for link in first.links(backup)}.values())
 

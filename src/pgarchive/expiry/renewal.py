@@ -1,7 +1,7 @@
 """Rewrites the small objects that are needed forever, so that a bucket's expiry rule never reaches them.
 
-These are the owner's record, the switches, the writers and the history files. The shortest rule that stores offer is
-one day.
+These are the owner's record and description, the switches, the writers and the history files. The shortest rule that
+stores offer is one day.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pgarchive.archive import Archive
 from pgarchive.contents import Contents
 from pgarchive.errors import Damaged, Missing, Refused
 from pgarchive.names import WAL_DIRECTORY, Timeline, history_file
-from pgarchive.ownership import heartbeat, record
+from pgarchive.ownership import description, heartbeat, record
 from pgarchive.ownership.guard import require_owner
 from pgarchive.store import Store, StoredObject
 
@@ -40,7 +40,7 @@ def renew_records(archive: Archive) -> None:
 
 def _renew_directory(store: Store, directory: str) -> None:
     for stored in filter(_is_old, store.listing(directory).objects):
-        if directory != record.DIRECTORY or stored.name == record.RECORD:
+        if directory != record.DIRECTORY or stored.name in (record.RECORD, description.OBJECT):
             with suppress(Missing):
                 store.write(stored.name, list(store.read(stored.name)))
 

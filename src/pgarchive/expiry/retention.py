@@ -174,14 +174,11 @@ def _unneeded(contents: Contents, kept: Sequence[Backup], pinned: Sequence[Backu
     for backup in kept:
         first = _first_needed(contents, backup)
         starts[first.timeline] = min(first.number, starts.get(first.timeline, first.number))
+    own = [(_first_needed(contents, backup), backup.finish_lsn // size) for backup in pinned]
     for segment in contents.index:
         if any(timeline <= segment.timeline and number <= segment.number for timeline, number in starts.items()):
             continue
-        if not any(
-            backup.timeline <= segment.timeline
-            and backup.start_lsn // size <= segment.number <= backup.finish_lsn // size
-            for backup in pinned
-        ):
+        if not any(start.timeline <= segment.timeline and start.number <= segment.number <= end for start, end in own):
             yield segment
 
 

@@ -4,6 +4,7 @@ Invariant: a program that knows its cluster (``PGARCHIVE_CLUSTER``) writes and d
 cluster. Both ``open_archive`` functions return a store that checks this, so no caller has to.
 
 * ``record``: the stored record, and the atomic claim.
+* ``description``: the owner's manifest.
 * ``evidence``: which cluster may have an archive that has content but no record.
 * ``guard``: the check, and the store that applies it.
 * ``heartbeat``: the sign that the owner still runs.

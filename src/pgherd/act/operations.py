@@ -20,6 +20,7 @@ from pgherd.plan.operations.cancellation import release_operation
 from pgherd.plan.operations.steps import CreateOperation, ForOperation, ProtectOperation, RequestBackup
 from pgherd.plan.steps import Step
 from pgjobs import REQUEST_BACKUP, Request
+from pgjobs.queries import BackupArguments
 from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
@@ -90,6 +91,6 @@ async def request_backup(kube: Kube, step: RequestBackup) -> None:
         if step.with_walg:
             await spilo.back_up_with_walg(kube, ref, step.request, TIMEOUT)
         else:
-            await submit(kube, ref, Request(kind=REQUEST_BACKUP, id=step.request))
+            await submit(kube, ref, Request.of(REQUEST_BACKUP, BackupArguments(keep=step.keep), id=step.request))
     except JobError as error:
         raise PatroniError(f"{step.pod} cannot take a base backup: {error}") from None

@@ -50,7 +50,7 @@ def only_cluster(context: typer.Context) -> str:
 
 def _or_the_only_one(context: typer.Context, name: str) -> str:
     if name == THE_ONLY_ONE and not context.resilient_parsing:
-        return "" if context.params.get("labels") or context.params.get("everywhere") else only_cluster(context)
+        return "" if any(map(context.params.get, ("labels", "everywhere", "deleted"))) else only_cluster(context)
     return name if name.startswith("-") else _in_its_namespace(context, name)
 
 
@@ -100,6 +100,7 @@ NameOrMany = Annotated[
 ]
 Output = Annotated[Format, typer.Option("--output", "-o", help="Output format.", callback=_keeping_one_document)]
 Yes = Annotated[bool, typer.Option("--yes", "-y", help="Skip the confirmation.")]
+ArchiveUid = Annotated[str, typer.Option("--uid", help="Uid of a deleted cluster's archive, from backups --deleted.")]
 MemberOption = Annotated[str, typer.Option("--member", "-m", help="Alternative to the member argument.")]
 DryRun = Annotated[bool, typer.Option("--dry-run", help="Preview the steps and change nothing.")]
 Names = Annotated[list[str] | None, typer.Argument(help="Cluster names. Default: all.")]

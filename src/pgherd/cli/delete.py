@@ -1,22 +1,33 @@
-"""``pgherd delete``: asks for confirmation, deletes the cluster and waits for its pods to stop."""
+"""``pgherd delete``: asks for confirmation, and deletes a cluster, or the volumes or the archive that it has left."""
 
 from __future__ import annotations
 
 import contextlib
+import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 from pgherd.api.conditions import Reason
 from pgherd.api.manifest.clone import LATEST
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
-from pgherd.cli.polling import on_interrupt, until
-from pgherd.client.deletion import delete_confirmed, delete_kept, kept_claims, kept_objects
+from pgherd.cli.output import Format
+from pgherd.cli.polling import on_interrupt, time_limit, until
+from pgherd.client.deletion import (
+    ClusterDeletion,
+    RemainingArchive,
+    delete_confirmed,
+    delete_kept,
+    kept_claims,
+    kept_objects,
+)
 from pgherd.client.objects import Object, at_path, conditions_of
 from pgherd.client.operations.requests import of_cluster
+from pgherd.client.recovery import archive_deletion
 from pgherd.client.recovery.archive import archive_location, restorable
-from pgherd.client.recovery.location import Location, clone_sections
+from pgherd.client.recovery.deleted import NO_UID
+from pgherd.client.recovery.location import DIRECTORY, Location, clone_sections
 from pgherd.client.session import Session
 from pgherd.client.views.members import pods_of, read_members, server_version
 from pgherd.client.views.overview import find
@@ -41,6 +52,8 @@ class DeletionOptions:
     wait: bool = True
     dry_run: bool = False
     destroys_data: bool = True
+    timeout: float | None = None
+    form: Format = Format.TABLE
 
 
 async def delete(invocation: Invocation, name: str, options: DeletionOptions) -> None:
@@ -50,8 +63,9 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
             await _delete_kept(session, name, kept, options)
             return
         resource = await find(session, name)
+        result = ClusterDeletion(session.namespace, name, resource["metadata"]["uid"])
         if options.dry_run:
-            await _dry_run(session, name)
+            await _dry_run(session, result, options.form)
             return
         if refusal := refusal_for(resource):
             raise PgherdError(refusal)
@@ -59,22 +73,49 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
         if not options.yes:
             confirm(await _question(session, name, options), yes=False)
         labels = (await read_members(session, name, ask_patroni=False)).labels
-        archive = await _archive(session, name, resource)
+        archive, is_listed = await _archive(session, name, resource), False
         if options.destroys_data:
-            await delete_confirmed(session.kube, resource)
+            if unlisted := await delete_confirmed(session.kube, resource):
+                output.note(f"pgherd backups --deleted will not list {name}, because {unlisted}", style="yellow")
+            is_listed = not unlisted
         else:
-            only = Preconditions(uid=resource["metadata"]["uid"])
-            await session.kube.delete(POSTGRESQLS.at(session.namespace, name), only)
-        if options.wait:
-            with on_interrupt(f"the deletion of {session.namespace}/{name} continues without this command"):
-                await await_end(session, resource, labels)
-        output.say(f"postgresqls.acid.zalan.do/{name} deleted")
-        if archive:
-            output.say(archive)
-        if copy := at_path(resource, ".spec.backup.copy.destination"):
-            place = f"{copy.rstrip('/')}/spilo/{name}/{resource['metadata']['uid']}"
-            fix = "To recover from either store, apply the manifest again with spec.backup.recover: true"
-            output.say(f"the copy in {place} is kept too. {fix}")
+            await session.kube.delete(POSTGRESQLS.at(session.namespace, name), Preconditions(uid=result.uid or ""))
+        if archive is not None and not is_listed:
+            archive = replace(archive, is_listed=False)
+        result = replace(result, is_deleted=True, archive=archive)
+        try:
+            if options.wait:
+                await _await_deletion(session, resource, labels, options.timeout)
+        except PgherdError:
+            output.result(result, options.form)
+            raise
+        output.result(replace(result, is_complete=options.wait), options.form, _print_deleted)
+
+
+async def _await_deletion(session: Session, cluster: Object, labels: Mapping[str, str], seconds: float | None) -> None:
+    name = cluster["metadata"]["name"]
+    continues = f"the deletion of {session.namespace}/{name} continues without this command"
+    async with time_limit(GONE_WITHIN if seconds is None else seconds):
+        with on_interrupt(f"{continues}; pgherd status {name} shows what it is waiting for"):
+            await await_end(session, cluster, labels, math.inf)
+
+
+def _print_deleted(result: ClusterDeletion) -> None:
+    output.say(f"postgresqls.acid.zalan.do/{result.name} deleted")
+    if (archive := result.archive) is None:
+        return
+    at = archive.restore["clone"]["timestamp"]
+    clone = ", ".join(f"{key}: {value}" for key, value in {**archive.restore["clone"], "timestamp": f'"{at}"'}.items())
+    env = "".join(f"{entry['name']}={entry['value']} in spec.env and " for entry in archive.restore.get("env", ()))
+    by_hand = f"create a PostgreSQL {archive.version} cluster with {env}spec.clone: {{{clone}}}"
+    if archive.is_listed:
+        output.say(f"the archive is kept. To restore it: pgherd restore {result.name} --uid {archive.uid} --at {at}")
+        output.say(f"or {by_hand}")
+    else:
+        output.say(f"the archive is kept. To restore it, {by_hand}")
+    if archive.copy_location:
+        fix = "To recover from either store, apply the manifest again with spec.backup.recover: true"
+        output.say(f"the copy in {archive.copy_location} is kept too. {fix}")
 
 
 async def _delete_kept(
@@ -82,15 +123,41 @@ async def _delete_kept(
 ) -> None:
     """Delete the volumes and Secrets that an earlier deletion has left."""
     kept = await kept_objects(session, name, claims)
+    result = ClusterDeletion(
+        session.namespace, name, None, deletes=[f"{ref.resource.kind}/{ref.name}" for ref, _ in kept]
+    )
     if options.dry_run:
-        for ref, _ in kept:
-            output.say(f"delete      {ref.resource.kind}/{ref.name}")
+        output.result(result, options.form, _print_outlook)
         return
     cluster, volumes = f"postgresql {session.namespace}/{name}", ", ".join(claim.metadata.name for claim in claims)
     question = f"{cluster} on {session.server} is deleted already. Delete its Secrets and its data on {volumes}?"
     confirm(question, yes=options.yes)
     await delete_kept(session, name, claims[0].metadata.labels, kept)
     output.say(f"the volumes and Secrets of {cluster} are deleted")
+    output.result(replace(result, is_deleted=True, is_complete=True), options.form)
+
+
+async def delete_archive(invocation: Invocation, name: str, uid: str, options: DeletionOptions) -> None:
+    """Delete the archive of a deleted cluster, after a question. Raises PgherdError if it may be in use."""
+    async with invocation.session() as session:
+        archive = await archive_deletion.deletable_archive(session, name, uid)
+        planned = archive_deletion.deletion_of(archive)
+        places = " and its copy ".join(filter(None, (planned.location, planned.copy_location)))
+        count = f"{planned.backups} backup{'' if planned.backups == 1 else 's'}"
+        kept = f", including the kept {', '.join(planned.kept_backups)}" if planned.kept_backups else ""
+        what = f"the archive {places} with {count}{kept}"
+        if options.dry_run:
+            output.result(planned, options.form, lambda _: output.say(f"delete      {what}"))
+            return
+        confirm(f"Delete {what}? {session.namespace}/{name} can never be restored from it again.", yes=options.yes)
+        output.note("waiting until its last heartbeat is old enough, and deleting it")
+        async with time_limit(options.timeout):
+            with on_interrupt("the archive may be partly deleted. To finish, run the command again"):
+                result = await archive_deletion.delete_archive(session, archive)
+    output.result(result, options.form, lambda _: output.say(f"{result.location} is deleted"))
+    if result.copy_problem:
+        fix = "delete it with the store's own tools"
+        raise PgherdError(f"the copy {result.copy_location} is not deleted: {result.copy_problem}. To fix: {fix}")
 
 
 async def _require_no_transfer(session: Session, name: str) -> None:
@@ -102,20 +169,23 @@ async def _require_no_transfer(session: Session, name: str) -> None:
             raise PgherdError(f"{name} has an unfinished {what}. To fix: {fix}")
 
 
-async def _archive(session: Session, name: str, resource: Object) -> str:
-    """Instructions for restoring the cluster, whose UID disappears with it. Empty if there is no archive."""
+async def _archive(session: Session, name: str, resource: Object) -> RemainingArchive | None:
+    """Return what a restore needs to know. The cluster's UID disappears with it."""
     archiving = conditions_of(resource).get("Archiving")
     if archiving is None or archiving.get("reason") == Reason.ARCHIVE_CONFLICT:
-        return ""
+        return None
     running = await server_version(await read_members(session, name))
-    version = str(running.major) if running else resource["spec"]["postgresql"]["version"]
     uid, end = resource["metadata"]["uid"], await _end_of_archive(session, name, resource)
     location = await archive_location(session, name) or Location.of_manifest(resource)
-    sections = clone_sections(name, uid, f'"{end}"', location)
-    clone = ", ".join(f"{key}: {value}" for key, value in sections["clone"].items())
-    env = "".join(f"{entry['name']}={entry['value']} in spec.env and " for entry in sections.get("env", ()))
-    return (
-        f"the archive is kept. To restore it, create a PostgreSQL {version} cluster with {env}spec.clone: {{{clone}}}"
+    copy = at_path(resource, ".spec.backup.copy.destination")
+    return RemainingArchive(
+        uid if location is None or uid in location.prefix else NO_UID,
+        location.of_all_versions if location else None,
+        f"{copy.rstrip('/')}/spilo/{name}/{uid}" if copy else None,
+        running.major if running else int(resource["spec"]["postgresql"]["version"]),
+        clone_sections(name, uid, end, location),
+        # The pod that lists archives mounts no volume with data.
+        is_listed=not (location and location.variable == DIRECTORY and location.fixed),
     )
 
 
@@ -152,20 +222,27 @@ async def outlook_of(session: Session, name: str, configuration: str = "") -> De
     return deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
 
 
-async def _dry_run(session: Session, name: str) -> None:
+async def _dry_run(session: Session, result: ClusterDeletion, form: Format) -> None:
     """Print the objects that would be deleted or kept. Raises PgherdError if the deletion would be refused."""
-    outlook = await outlook_of(session, name)
-    for child in outlook.goes:
+    outlook = await outlook_of(session, result.name)
+    obstacle = outlook.blocked.because if outlook.blocked is not None else None
+    result = replace(result, deletes=outlook.goes, keeps=outlook.stays, data=outlook.data, obstacle=obstacle)
+    output.result(result, form, _print_outlook)
+    if obstacle:
+        raise PgherdError(f"the deletion would be held back: {obstacle}")
+    await _require_no_transfer(session, result.name)
+
+
+def _print_outlook(result: ClusterDeletion) -> None:
+    for child in result.deletes or ():
         output.say(f"delete      {child}")
-    for child, reason in outlook.stays.items():
+    for child, reason in result.keeps.items():
         output.say(f"keep        {child}: {reason}")
-    output.say(outlook.data)
-    if outlook.blocked is not None:
-        raise PgherdError(f"the deletion would be held back: {outlook.blocked.because}")
-    await _require_no_transfer(session, name)
+    if result.data:
+        output.say(result.data)
 
 
-async def await_end(session: Session, cluster: Object, labels: Mapping[str, str]) -> None:
+async def await_end(session: Session, cluster: Object, labels: Mapping[str, str], seconds: float = GONE_WITHIN) -> None:
     """Wait until the cluster, its pods and its Service are deleted. The Service goes after the claims and Secrets.
 
     The caller passes ``labels`` because the StatefulSet that defines them is deleted before the pods.
@@ -188,4 +265,4 @@ async def await_end(session: Session, cluster: Object, labels: Mapping[str, str]
         return True if service is None or not service.metadata.labels.items() >= labels.items() else None
 
     fix = f"Check that the operator is running; pgherd status {name} shows what it is waiting for"
-    await until(gone, GONE_WITHIN, f"postgresql {name} still exists after {GONE_WITHIN:.0f} s. {fix}")
+    await until(gone, seconds, f"postgresql {name} still exists after {seconds:.0f} s. {fix}")

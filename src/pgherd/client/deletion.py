@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Any
 
 from pgherd.client.objects import Object
+from pgherd.client.recovery.store_records import record_store
 from pgherd.client.session import Session
 from pgherd.errors import AlreadyExists, Forbidden, PgherdError
 from pgherd.facts.deletion_protection import free_name_record
@@ -22,8 +24,50 @@ Kept = Sequence[tuple[Ref[Any], str]]
 """Objects, each with its uid."""
 
 
-async def delete_confirmed(kube: Kube, cluster: Object, annotations: Mapping[str, str] = {}) -> None:
-    """Record the confirmation with any further ``annotations``, and delete exactly this resource."""
+@dataclass(frozen=True)
+class RemainingArchive:
+    """The archive that outlives a cluster."""
+
+    uid: str
+    """The value of ``--uid`` that selects it."""
+    location: str | None
+    """Null if no member has reported it."""
+    copy_location: str | None
+    version: int
+    restore: Mapping[str, Any]
+    """The sections of a manifest that restore it."""
+    is_listed: bool = True
+    """False if ``pgherd backups --deleted`` may not find it."""
+
+
+@dataclass(frozen=True)
+class ClusterDeletion:
+    """A cluster that was deleted, or that would be."""
+
+    namespace: str
+    name: str
+    uid: str | None
+    """Null if only its volumes were left."""
+    is_deleted: bool = False
+    is_complete: bool = False
+    """True if its pods have ended."""
+    deletes: Sequence[str] | None = None
+    """The objects, as KIND/NAME. Null if they were not listed."""
+    keeps: Mapping[str, str] = field(default_factory=dict)
+    """In a dry run, the objects that would stay, each with the reason."""
+    data: str | None = None
+    """In a dry run, what would happen to the data."""
+    obstacle: str | None = None
+    """Why the deletion would be held back."""
+    archive: RemainingArchive | None = None
+
+
+async def delete_confirmed(kube: Kube, cluster: Object, annotations: Mapping[str, str] = {}) -> str:
+    """Record the confirmation with any further ``annotations``, and delete exactly this resource.
+
+    Return why ``pgherd backups --deleted`` will not find its archive, or ''.
+    """
+    unlisted = await record_store(kube, cluster)
     metadata = cluster["metadata"]
     ref, uid = POSTGRESQLS.at(metadata["namespace"], metadata["name"]), metadata["uid"]
     try:
@@ -34,6 +78,7 @@ async def delete_confirmed(kube: Kube, cluster: Object, annotations: Mapping[str
         with suppress(PgherdError):
             await kube.patch(ref, {"metadata": {"uid": uid, "annotations": {DELETION_CONFIRMED: None}}})
         raise
+    return unlisted
 
 
 async def kept_claims(session: Session, name: str) -> list[PersistentVolumeClaim]:

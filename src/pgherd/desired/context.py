@@ -131,6 +131,9 @@ class Context:
     ``template_rules``, ``replaced_rules``
         the earlier access rules that the pod template keeps, if any, and the digests of all rules that a reload
         replaces (:mod:`pgherd.plan.comparison.access_rules`).
+    ``template_retention``, ``retention``
+        the earlier values of the retention's variables that the pod template keeps, if any, and the values that
+        members get through Patroni; None leaves those as they are (:mod:`pgherd.plan.comparison.retention`).
     ``last_working``, ``requested_template``
         during a change: the configuration that ran before it, and a digest of what the manifest asks of the pods.
     ``failed_change``
@@ -193,6 +196,8 @@ class Context:
     capacities: Capacities = field(default_factory=Capacities)
     template_rules: Sequence[str] | None = field(default=None, repr=False)
     replaced_rules: Sequence[str] = ()
+    template_retention: Mapping[str, str] | None = None
+    retention: Mapping[str, str] | None = None
     last_working: LastWorking | None = None
     requested_template: str = ""
     failed_change: FailedChange | None = field(default=None, repr=False)

@@ -30,6 +30,7 @@ from pgherd.facts.extensions import VARIABLE
 from pgherd.facts.volumes.volume_layout import VolumeLayout
 from pgjobs.image_needs import ARCHIVE_VARIABLE, NEEDS_VARIABLE, Needs
 from pgjobs.keys import CHECK_OMISSIONS, GUARDS_SORT_ORDER
+from pgjobs.member_settings import RETENTION_VARIABLES
 from pgjobs.older_servers import OVERRIDE, refusal, step_back
 from pgjobs.server_versions import COLUMN_VERSIONS, ServerVersion
 from pgjobs.sort_order import DIFFERS, OLD_LOCALES, SortOrder
@@ -134,10 +135,12 @@ def own_libraries(ctx: Context) -> str:
 def option_variables(ctx: Context) -> dict[str, str]:
     """Return the variables that the operator's configuration gives the check. Raises ManifestError."""
     own = [*map(user_variable, ctx.postgresql.spec.env or ()), *jobs_environment(ctx)]
+    # No retention keeps a server from starting.
+    unchecked = ("SPILO_CONFIGURATION", VARIABLE, *RETENTION_VARIABLES)
     return {
         entry["name"]: entry.get("value", "")
         for entry in _member_variables(ctx)
-        if "valueFrom" not in entry and entry not in own and entry["name"] not in ("SPILO_CONFIGURATION", VARIABLE)
+        if "valueFrom" not in entry and entry not in own and entry["name"] not in unchecked
     }
 
 

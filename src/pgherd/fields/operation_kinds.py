@@ -192,6 +192,7 @@ KINDS: Mapping[str, OperationKind] = {
     ),
     "Backup": OperationKind(
         "A member takes a full base backup, which only adds disk load.",
+        {"keep": "`true` exempts the backup from the retention"},
         consequence="The only impact is disk load on the member that takes the backup.",
         button="Back up",
         menu="Back up now",

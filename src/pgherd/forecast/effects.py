@@ -228,6 +228,7 @@ def _back_up(world: World, step: RequestBackup) -> None:
     patroni = world.observed.patroni
     if isinstance(patroni, PatroniCluster):
         now = {"backup": format_time(world.now)}
+        now |= {"permanent": "the new backup", "answered": step.request} if step.keep else {}
         members = tuple(
             replace(member, tags={**member.tags, TAG: {**(member.tags.get(TAG) or {}), **now}})
             for member in patroni.members

@@ -55,6 +55,7 @@ from pgherd.plan.effective.follow_up import plan_verdicts
 from pgherd.plan.leadership.election import plan_election
 from pgherd.plan.leadership.stale_primaries import plan_stale_primaries
 from pgherd.plan.members.admission import plan_admission
+from pgherd.plan.members.archived_manifest import plan_archived_manifest
 from pgherd.plan.members.bootstrap import plan_bootstrap
 from pgherd.plan.members.discovery import plan_discovery
 from pgherd.plan.members.last_working import plan_last_working
@@ -95,6 +96,10 @@ class Concern:
     needs: tuple[Concern, ...] = ()
     independent: bool = False
     gate: bool = False
+
+
+def _is_changing(this: Pass) -> bool:
+    return bool(this.configuration or this.cluster_role or this.disturbing_operation() or this.scaling.disturbs)
 
 
 def _writes(items: Iterable[Step | Blocked]) -> bool:
@@ -223,6 +228,8 @@ CONCERNS = (
     # A job without its account or the superuser's Secret cannot start, which would show only at its scheduled time.
     Concern("logical backup", plan_logical_backup, needs=(account, pod_secrets)),
     Concern("backup proof", plan_backup_proof, needs=(account, pod_secrets)),
+    # Only in a quiet pass: another change of Patroni's configuration may require that it has not changed.
+    Concern("archived manifest", lambda this: () if _is_changing(this) else plan_archived_manifest(this)),
     Concern("finished jobs", plan_finished_jobs, independent=True),
     Concern("event streams", plan_event_streams, independent=True),
     Concern("obsolete", plan_obsolete, independent=True),

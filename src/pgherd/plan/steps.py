@@ -16,7 +16,7 @@ from enum import StrEnum
 from typing import Any
 
 from pgherd.facts.secret import Secret
-from pgjobs.member_settings import SECTION, STOP_AT
+from pgjobs.member_settings import MANIFEST, SECTION, STOP_AT
 
 Manifest = dict[str, Any]
 
@@ -294,6 +294,11 @@ class PatchDynamicConfiguration(Step):
     makes_read_only: bool = False
     expects: str = ""
     """If set, the :func:`pgjobs.writer.version` that the configuration must still have."""
+
+    @property
+    def is_routine(self) -> bool:
+        """The manifest for the archive follows each edit, and changes nothing in the cluster."""
+        return list(leaves(self.patch)) == [f"postgresql.{SECTION}.{MANIFEST}"]
 
     @property
     def impact(self) -> Impact:

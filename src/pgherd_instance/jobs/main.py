@@ -27,6 +27,7 @@ QUERIES = {
     pgjobs.FIND_TRANSFER: "jobs.transfer.check.other_transfers:answer",
     pgjobs.READ_TRANSFER: "jobs.transfer.main:read_progress",
     pgjobs.REQUEST_BACKUP: "jobs.backup.archive_status:answer",
+    pgjobs.RELEASE_BACKUP: "jobs.backup.release_backup:answer",
     pgjobs.READ_ARCHIVE: "jobs.backup.read_archive:answer",
     pgjobs.SEARCH_LOG: "postgres.postgres_log:answer",
     pgjobs.READ_SAMPLES: "sampler.slow:answer",

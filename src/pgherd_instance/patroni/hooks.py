@@ -87,6 +87,7 @@ AFTER_CYCLE = (
     index_gate.follow_role,
     lost_commits.note_recovery,
     diverged_commits.GUARD.end_wait,
+    archive.UPDATES.write,
     state_stamp.renew,
     member_settings.LOADED.hurry,
 )

@@ -19,13 +19,14 @@ import yaml
 
 from pgarchive.archiver.wal_directory import MARKS
 from pgarchive.copy.state import VARIABLE as COPY_VARIABLE
-from pgherd_instance.config import archive_settings, own_archive, wal_environment
+from pgherd_instance.config import archive_settings, archive_updates, own_archive, wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.site import site_variables
 from pgherd_instance.config.wal_environment import CLONE, COPY, OWN, STANDBY
 from pgherd_instance.jobs import bootstrap
-from pgherd_instance.system import supervision, whole_files
+from pgherd_instance.system import cached_configuration, supervision, whole_files
 from pgherd_instance.system.errors import ConfigurationError
+from pgjobs.member_settings import RETENTION, SECTION
 
 # Name in /scripts → subcommand of this package.
 SCRIPTS: Mapping[str, str] = {
@@ -145,6 +146,7 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
         _write_clone_pgpass(environment)
     if not own:
         return {}
+    _write_retention(environment, copy)
     known = {supervision.WAL_ENVIRONMENT: str(wal_environment.directory(environment, OWN))}
     known |= {supervision.COPY_ENVIRONMENT: str(copy)} if copy else {}
     if archive_settings.problem(environment, major):
@@ -153,6 +155,15 @@ def write_archives(environment: Environment, bin_dir: str) -> dict[str, str]:
     # The volume may be a copy whose WAL went to another archive.
     shutil.rmtree(environment.paths.data / "pg_wal" / MARKS, ignore_errors=True)
     return {**known, supervision.ARCHIVER_SOCKET: str(archive_settings.socket(environment))}
+
+
+def _write_retention(environment: Environment, copy: Path | None) -> None:
+    """The pod's variables may have an earlier retention. The copy's job must not use it until Patroni has started."""
+    own = wal_environment.directory(environment, OWN)
+    archive_updates.note_own_retention(own, environment.variables)
+    postgresql = (cached_configuration.read(environment.paths.data) or {}).get("postgresql") or {}
+    if setting := (postgresql.get(SECTION) or {}).get(RETENTION):
+        archive_updates.apply_retention(own, copy, setting)
 
 
 def _write_clone_pgpass(environment: Environment) -> None:

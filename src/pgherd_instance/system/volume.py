@@ -272,6 +272,11 @@ class VolumeLayout:
         return self.archiver / "backup-requested"
 
     @property
+    def kept_request(self) -> Path:
+        """The file with the name of the last request whose backup is exempt from the retention."""
+        return self.archiver / "backup-to-keep"
+
+    @property
     def backup_attempt(self) -> Path:
         """The file that exists while a base backup runs, and after it was killed."""
         return self.archiver / "backup-attempt"

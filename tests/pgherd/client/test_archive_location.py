@@ -9,7 +9,6 @@ from typing import Any
 
 import pytest
 
-from pgherd.client.recovery.deleted import by_owner
 from pgherd.client.recovery.location import SCRIPT, Location
 from pgherd.client.recovery.restore import beside, restore_manifest
 from pgherd_instance.config import wal_environment
@@ -80,22 +79,6 @@ def test_the_manifest_decides_if_no_pod_reports_the_location() -> None:
     spec = restore_manifest(fixed, NOW, "acid-then")["spec"]
     assert (spec["clone"]["s3_wal_path"], spec["env"]) == ("s3://team/shop", own)
     assert beside(fixed, "acid-then")["spec"]["env"] == own
-
-
-def test_archives_of_a_name_are_sorted_by_whose_they_are() -> None:
-    def entry(uid: str, namespace: str = "") -> dict[str, Any]:
-        recorded = {"owner": {"namespace": namespace, "name": "acid-shop"}, "foreign": namespace != "staging"}
-        return {"uid": uid, "backups": [], "windows": [], **(recorded if namespace else {})}
-
-    archives = [entry("a", "prod"), entry("b"), entry("c", "staging"), entry("d"), entry("e", "staging")]
-    found = by_owner(archives, "staging", {"b": "prod", "c": "staging"})
-    assert [(one.content.uid, one.owner) for one in found] == [
-        ("e", "deleted"),
-        ("d", "unknown"),
-        ("c", "running"),
-        ("a", "foreign"),
-        ("b", "foreign"),
-    ]
 
 
 def test_a_restore_from_the_second_store_uses_its_address_and_the_keys_and_has_no_copy() -> None:

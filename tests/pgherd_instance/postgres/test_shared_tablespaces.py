@@ -13,7 +13,7 @@ import pytest
 
 from pgarchive.archive import backups, open_archive
 from pgarchive.commands.backups import described
-from pgherd.cli.recovery.backups import backup_notes
+from pgherd.client.recovery.base_backups import backup_notes
 from tests.pgherd_instance.jobs.restore.restores import archived, restore_to, spoiled
 from tests.pgherd_instance.jobs.upgrade.upgrades import LOGICAL, archives, cluster, upgrade
 from tests.pgherd_instance.pods import Pod, Pods, wait

@@ -221,3 +221,19 @@ def stop_before_a_mistake(reader: Reader) -> None:
     reader.run("pgherd promote")
     assert reader.sql(f"{COUNT} WHERE NOT pg_is_in_recovery()") == 5
     reader.delete("acid-late")
+
+
+def test_retire() -> None:
+    with reading("retire.md") as reader:
+        shop = reader.create(**PREPARED, resources={"limits": {"cpu": "1", "memory": "1Gi"}})
+        reader.wait_for_condition("BackedUp")
+        reader.sql(orders(3), user="shop_owner_user")
+        retired = shop.resource
+        reader.replacements[UID[:8]] = (uid := retired["metadata"]["uid"])[:8]
+        reader.replacements[UID] = uid
+        reader.run("pgherd restore acid-shop --at latest")
+        assert reader.sql("SELECT count(*) FROM data.orders", user="shop_reader_user") == 3
+        assert shop.resource["spec"]["resources"] == retired["spec"]["resources"]
+        reader.wait_for_condition("BackedUp")
+        reader.run("--archive")
+        assert not [file for file in reader.home.glob(f"localkube/archives/spilo/*/{uid}/**/*") if file.is_file()]

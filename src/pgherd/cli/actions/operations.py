@@ -50,6 +50,8 @@ class OperationRequest:
     """Replaces the usual warning of the action."""
     form: Format = Format.TABLE
     timeout: float | None = None
+    keep: bool = False
+    """For a backup: exempt it from the retention."""
 
 
 async def ask(invocation: Invocation, name: str, request: OperationRequest) -> None:
@@ -80,6 +82,7 @@ async def ask_one(
     if kind.ends_sessions and is_at_risk and slots.get("message"):
         output.note(slots["message"], style="yellow")
     arguments = {"to": to, "member": member, "role": request.role, **request.preconditions}
+    arguments["keep"] = "true" if request.keep else ""
     consequence = request.consequence or kind.consequence
     if request.action == "Failover":
         consequence, lag = _loss(members, to)

@@ -10,6 +10,7 @@ import typer
 from pgherd.cli.arguments import (
     THE_ONLY_ONE,
     TIMEOUT,
+    ArchiveUid,
     Everywhere,
     Labels,
     MemberOption,
@@ -108,17 +109,34 @@ def run_now(  # noqa: PLR0913 - the parameters of a command are its options
     run(now_.run_pending(invocation_of(context), name, ChangeOptions(yes, dry_run, wait, timeout, output)))
 
 
-def delete(
+@prints("deletion:ClusterDeletion", "recovery.archive_deletion:ArchiveDeletion")
+def delete(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
+    archive: Annotated[
+        bool, typer.Option("--archive", help="Delete the archive of a cluster that is deleted already.")
+    ] = False,
+    uid: ArchiveUid = "",
     yes: Yes = False,
     wait: Annotated[bool, typer.Option(help="Wait until the pods are deleted.")] = True,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="List the objects that would be deleted or kept.")] = False,
+    timeout: Annotated[
+        int | None, typer.Option(min=0, metavar="SECONDS", help="Stop waiting after this time. Default: 600 for pods.")
+    ] = None,
+    output: Output = Format.TABLE,
 ) -> None:
-    """Delete a cluster with its data, or the volumes that it has left."""
+    """Delete a cluster with its data, or the volumes or the archive that it has left."""
     from pgherd.cli import delete as delete_
 
-    run(delete_.delete(invocation_of(context), name, delete_.DeletionOptions(yes, wait, dry_run)))
+    if not name:
+        raise typer.BadParameter("the name of the cluster is empty", param_hint="NAME")
+    if uid and not archive:
+        raise typer.BadParameter("--uid needs --archive")
+    options = delete_.DeletionOptions(yes, wait, dry_run, timeout=timeout, form=output)
+    if archive:
+        run(delete_.delete_archive(invocation_of(context), name, uid, options))
+    else:
+        run(delete_.delete(invocation_of(context), name, options))
 
 
 @prints("views.log_search:LogSearch", "views.log_search:LogExcerpt")

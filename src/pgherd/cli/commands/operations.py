@@ -285,10 +285,14 @@ def rotate(  # noqa: PLR0913 - the parameters of a command are its options
     _operate(context, clusters, "Rotate", role=role, yes=yes, wait=wait, dry_run=dry_run, form=output, timeout=timeout)
 
 
-@prints(OPERATION, f"{OPERATION}[]")
+@prints(OPERATION, f"{OPERATION}[]", "recovery.kept_backups:ReleasedBackup")
 def backup(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: NameOrMany = "",
+    keep: Annotated[bool, typer.Option("--keep", help="Exempt the backup from the retention.")] = False,
+    release: Annotated[
+        str | None, typer.Option(metavar="BACKUP", help="Take none, but let this kept backup expire.")
+    ] = None,
     yes: Yes = False,
     wait: Wait = True,
     dry_run: DryRun = False,
@@ -297,9 +301,16 @@ def backup(  # noqa: PLR0913 - the parameters of a command are its options
     timeout: OpenTimeout = None,
     output: Output = Format.TABLE,
 ) -> None:
-    """Take a full base backup now."""
+    """Take a full base backup now, or release a kept one."""
     clusters = one_or_many(name, everywhere, labels)
-    _operate(context, clusters, "Backup", yes=yes, wait=wait, dry_run=dry_run, form=output, timeout=timeout)
+    if release is not None:
+        from pgherd.cli.recovery import backups
+
+        if keep or dry_run or not (name and release):
+            raise typer.BadParameter("--release needs one cluster and its backup, and neither --keep nor --dry-run")
+        run(backups.release(invocation_of(context), name, release, output, yes=yes))
+        return
+    _operate(context, clusters, "Backup", keep=keep, yes=yes, wait=wait, dry_run=dry_run, form=output, timeout=timeout)
 
 
 @prints(OPERATION)

@@ -9,12 +9,16 @@ import typer
 
 from pgherd.cli.arguments import (
     THE_ONLY_ONE,
+    ArchiveUid,
+    Everywhere,
+    Labels,
     Name,
     OpenTimeout,
     OptionalName,
     Output,
     Yes,
     invocation_of,
+    one_or_many,
 )
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
@@ -35,7 +39,10 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     context: typer.Context,
     name: Name,
     at: At = "",
-    backup: Backup = "",
+    backup: Annotated[
+        str, typer.Option(help="Start from this backup instead of the newest sound one. Without --at, stop at its end.")
+    ] = "",
+    uid: ArchiveUid = "",
     dump: Annotated[
         str, typer.Option("--from-dump", help="Restore a logical backup: latest, or the backup's number.")
     ] = "",
@@ -59,11 +66,14 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     timeout: OpenTimeout = None,
     output: Output = Format.TABLE,
 ) -> None:
-    """Restore a point in time or a logical backup, into a new cluster by default."""
-    if sum(map(bool, (at, dump, back, keep))) != 1 or (in_place and not at):
+    """Restore a point in time or a logical backup, into a new cluster by default.
+
+    A deleted cluster returns under its own name, with the manifest in its archive.
+    """
+    if sum(map(bool, (at or backup, dump, back, keep))) != 1 or (in_place and not at):
         raise typer.BadParameter("pass exactly one of --at, --from-dump, --back and --confirm; --in-place needs --at")
-    if backup and not at:
-        raise typer.BadParameter("--backup needs --at")
+    if uid and (in_place or not (at or backup)):
+        raise typer.BadParameter("--uid selects an archive for a new cluster, so it needs --at and no --in-place")
     if diverged and not keep:
         raise typer.BadParameter("--diverged needs --confirm")
     from pgherd.cli.actions import operations
@@ -94,7 +104,8 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
         return
     from pgherd.cli.recovery import restore as restore_
 
-    run(restore_.restore(invocation_of(context), name, restore_.Restore(at, new, wait, yes, dry_run, backup)))
+    choices = restore_.Restore(at, new, wait, yes, dry_run, backup, uid, timeout, output)
+    run(restore_.restore(invocation_of(context), name, choices))
 
 
 @prints("results.copies:ClusterCopy")
@@ -157,19 +168,29 @@ def recover(  # noqa: PLR0913 - the parameters of a command are its options
     run(recover_.recover(invocation_of(context), name, options))
 
 
+@prints("recovery.backups:ClusterBackups", "recovery.backups:ClusterBackups[]", "recovery.deleted:DeletedArchive[]")
 def backups(
     context: typer.Context,
     name: OptionalName = THE_ONLY_ONE,
     deleted: Annotated[
-        bool, typer.Option("--deleted", help="List the backups of deleted clusters with this name.")
+        bool, typer.Option("--deleted", help="List the archives of deleted clusters: with this name, or else all.")
     ] = False,
+    everywhere: Everywhere = False,
+    labels: Labels = None,
     output: Output = Format.TABLE,
 ) -> None:
     """List base backups and the time ranges that can be restored."""
     from pgherd.cli.recovery import backups as backups_
 
-    show = backups_.show_deleted if deleted else backups_.show
-    run(show(invocation_of(context), name, output))
+    invocation = invocation_of(context)
+    if deleted and labels:
+        raise typer.BadParameter("--selector selects existing clusters, so it does not go with --deleted")
+    if deleted:
+        run(backups_.show_deleted(invocation, name, output, everywhere=everywhere))
+    elif everywhere or labels:
+        run(backups_.show_fleet(invocation, one_or_many(name, everywhere, labels), output))
+    else:
+        run(backups_.show(invocation, name, output))
 
 
 def add_to(app: typer.Typer) -> None:

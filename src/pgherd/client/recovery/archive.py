@@ -47,7 +47,8 @@ It is fixed, because the pod reports nothing before its answer.
 class Window:
     """A range in which every point in time can be restored, with its LSNs in PostgreSQL's notation.
 
-    ``missing`` is the WAL file whose lack ends the window, although later ones are archived.
+    ``missing`` is the WAL file whose lack ends the window, although later ones are archived. A ``kept`` window has only
+    the end of a permanent backup, because the later WAL has expired.
     """
 
     start: datetime
@@ -55,6 +56,7 @@ class Window:
     start_lsn: str = ""
     end_lsn: str = ""
     missing: str = ""
+    kept: bool = False
 
     def covers(self, timestamp: datetime) -> bool:
         return self.start <= timestamp <= self.end
@@ -256,6 +258,7 @@ def as_windows(answer: Sequence[Mapping[str, Any]]) -> Sequence[Window]:
             window.get("startLsn", ""),
             window.get("endLsn", ""),
             window.get("missing", ""),
+            window.get("kept", False),
         )
         for window in answer
     )

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -46,6 +46,16 @@ The section ``connectionPooler`` alone is enough to start a pooler.
 """
 LOAD_BALANCERS = ("enableMasterLoadBalancer", "enableReplicaLoadBalancer")
 """Disabled in the copy: without the source's annotations, a load balancer might be public."""
+
+
+@dataclass(frozen=True)
+class PlannedRestore:
+    """The manifest of a new cluster, and what will differ from its source."""
+
+    manifest: dict[str, Any]
+    timestamp: RecoveryTime
+    notes: Sequence[str]
+    warnings: Sequence[str]
 
 
 def beside(source: Object, name: str, location: Location | None = None) -> dict[str, Any]:
@@ -130,6 +140,14 @@ def with_backup(manifest: Object, backup: str, content: ArchiveContent) -> dict[
         raise PgherdError(f"--backup: the archive of that time has no {backup}. To fix: see pgherd backups")
     clone = {**manifest["spec"]["clone"], **({"backup": backup} if backup else {})}
     return {**manifest, "spec": {**manifest["spec"], "clone": clone}}
+
+
+def end_of_backup(content: ArchiveContent, name: str) -> datetime:
+    """Return the time at which a backup of any major version has ended. Raises PgherdError if there is none."""
+    for backup in (one for version in (content, *content.others) for one in version.backups):
+        if backup["name"] == name:
+            return datetime.fromisoformat(backup["finished"])
+    raise PgherdError(f"--backup: the archive has no {name}. To fix: see pgherd backups")
 
 
 def with_archived_version(source: Object, content: ArchiveContent) -> Object:
@@ -222,6 +240,8 @@ def require(timestamp: RecoveryTime, windows: Sequence[Window]) -> None:
     before = max((window for window in windows if window.end < timestamp), key=lambda one: one.end, default=None)
     if before is not None and before.missing:
         reason = f"the archive lacks the WAL file {before.missing}"
+    elif before is not None and before.kept:
+        reason = "the WAL after that kept backup has expired"
     elif timestamp > max(edges):
         reason = "that is after the last archived WAL"
         fix += ", and --at latest includes the last commit"

@@ -22,6 +22,8 @@ class ClusterCopy:
     dry_run: bool = False
     manifest: Object | None = None
     """Only a dry run prints it, because it may hold the keys of the archive."""
+    notes: tuple[str, ...] = ()
+    """For a restore: what differs from the source."""
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ from pgherd.desired.context import Context
 from pgherd.desired.manifest import present
 from pgherd.desired.patroni.tuned_parameters import tuned_values
 from pgjobs.access_rules import Replacement, digest
-from pgjobs.member_settings import ACCESS_RULES, KEPT_DEFAULTS, SECTION
+from pgjobs.member_settings import ACCESS_RULES, KEPT_DEFAULTS, RETENTION, SECTION
 
 #: Parameters that PostgreSQL reads from the local configuration of a member. Every other one is Patroni's.
 LOCAL_PARAMETERS = frozenset(
@@ -127,6 +127,8 @@ def bootstrap_dcs(ctx: Context) -> dict[str, Any]:
 def _member_settings(ctx: Context) -> dict[str, Any]:
     # The first backup can precede the operator's first patch. Without this setting, it would look like one of 0.4.0.
     settings: dict[str, Any] = {KEPT_DEFAULTS: []} if ctx.inherited.defaults == () else {}
+    if ctx.template_retention is not None:
+        settings[RETENTION] = ctx.retention
     if ctx.template_rules is None:
         return settings
     return {**settings, ACCESS_RULES: Replacement(ctx.access_rules, [digest(ctx.template_rules)]).setting}

@@ -12,6 +12,7 @@ from pgherd.api.manifest.backup import COPY, LOCATION_VARIABLE, Bucket, Copy
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.pods.environment import Environment, variable
+from pgjobs.member_settings import EXPIRE_EARLIER, RETAIN, RETAIN_IN_COPY
 
 BUCKET = {"s3": "WAL_S3_BUCKET", "gs": "WAL_GS_BUCKET", "azure": "WAL_AZ_CONTAINER"}
 ENDPOINT = {"s3": "AWS_ENDPOINT", "gs": "GCS_ENDPOINT", "azure": "AZURE_STORAGE_ENDPOINT"}
@@ -35,10 +36,10 @@ def backup_environment(ctx: Context) -> Environment:
     backup = ctx.postgresql.spec.backup
     if backup is None:
         return []
-    values = {"BACKUP_SCHEDULE": backup.schedule, "BACKUP_NUM_TO_RETAIN": str(backup.retain or "")}
+    values = {"BACKUP_SCHEDULE": backup.schedule, RETAIN: str(backup.retain or "")}
     environment = [variable(name, value) for name, value in values.items() if value]
     if backup.expire_earlier_versions:
-        environment.append(variable("PGARCHIVE_EXPIRE_EARLIER_VERSIONS", "true"))
+        environment.append(variable(EXPIRE_EARLIER, "true"))
     if backup.recover is not None:
         environment.append(variable("PGHERD_RECOVER", str(backup.recover).lower()))
     if backup.copy_ is not None:
@@ -49,8 +50,16 @@ def backup_environment(ctx: Context) -> Environment:
     return [*environment, *bucket_environment(backup), *scope, *access_environment(backup)]
 
 
+def with_template_retention(ctx: Context, environment: Environment) -> Environment:
+    """Return the variables with the retention that the pod template keeps, if it does."""
+    if (kept := ctx.template_retention) is None:
+        return environment
+    others = [entry for entry in environment if entry["name"] not in kept]
+    return [*others, *(variable(name, value) for name, value in kept.items() if value)]
+
+
 def _copy_environment(ctx: Context, copy: Copy) -> Environment:
-    retention = [variable(f"{COPY}BACKUP_NUM_TO_RETAIN", str(copy.retain))] if copy.retain else []
+    retention = [variable(RETAIN_IN_COPY, str(copy.retain))] if copy.retain else []
     place = [*bucket_environment(copy, COPY), variable(COPY_SUFFIX, f"/{ctx.uid}")]
     return [*place, *access_environment(copy, COPY), *retention]
 

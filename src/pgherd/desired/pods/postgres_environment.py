@@ -12,7 +12,7 @@ from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import secret_name
 from pgherd.desired.patroni.spilo_configuration import compact_json, key_prefix, spilo_configuration
 from pgherd.desired.per_context import per_context
-from pgherd.desired.pods.archive_environment import backup_environment, without_replaced
+from pgherd.desired.pods.archive_environment import backup_environment, with_template_retention, without_replaced
 from pgherd.desired.pods.bootstrap_environment import (
     clone_environment,
     inherited_environment,
@@ -49,6 +49,7 @@ def postgres_environment(ctx: Context) -> Environment:
     environment = overriding(environment, standby_environment(ctx))
     shared = [*_from_secret(ctx), *_from_configmap(ctx), *_archive_environment(ctx)]
     environment = appended(environment, without_replaced(ctx, shared))
+    environment = with_template_retention(ctx, environment)
     return appended(environment, [*_tls_environment(ctx), *inherited_environment(ctx)])
 
 

@@ -54,6 +54,8 @@ class Archive:
     """The parameter ``archive_mode`` of the leader is off."""
     backup: str = ""
     """When the newest base backup was finished."""
+    permanent: str = ""
+    """Name of the newest backup that is exempt from the retention."""
     tested: str = ""
     """When the backup of the last stored proof was finished."""
     test_failed: str = ""
@@ -126,6 +128,7 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         overdue=all(tag.get("overdue") is True for tag in reports),
         off=leader.get("off") is True,
         backup=_text(newest, "backup"),
+        permanent=_text(newest, "permanent"),
         tested=_text(newest, "tested"),
         test_failed=_text(newest, "test_failed"),
         restore=restore if isinstance(restore := newest.get("restore"), int) else 0,

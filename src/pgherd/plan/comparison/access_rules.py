@@ -6,13 +6,14 @@ For a reload, the pod template keeps its rules, and so its digest. The new ones 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from pgherd.desired.context import Context
 from pgherd.desired.patroni.current_parameters import template_configuration
 from pgherd.desired.patroni.current_rules import current_rules, own_rules, present_replacement
 from pgherd.desired.template_check import postgres_image
+from pgherd.facts.instances import Instance
 from pgherd.facts.no_data import never_started
 from pgherd.facts.observed import Observed
 from pgherd.facts.reports.member_settings import reloads_rules
@@ -27,14 +28,21 @@ def with_rule_delivery(observed: Observed, ctx: Context) -> Context:
     current = current_rules(observed)
     replaced = set(_replaceable(observed))
     in_template = own_rules(template_configuration(observed))
-    if ctx.access_rules != in_template and _reloads(observed, ctx, is_recorded=ctx.access_rules == current):
+    if ctx.access_rules != in_template and can_keep_template(
+        observed, ctx, reloads_rules, is_recorded=ctx.access_rules == current
+    ):
         ctx = replace(ctx, template_rules=in_template)
         replaced.add(digest(in_template))
     return replace(ctx, replaced_rules=sorted(replaced - {digest(ctx.access_rules)}))
 
 
-def _reloads(observed: Observed, ctx: Context, *, is_recorded: bool) -> bool:
-    """True if the template can keep its rules. Another image may not know replacements, and needs new pods anyway."""
+def can_keep_template(
+    observed: Observed, ctx: Context, takes_setting: Callable[[Instance], bool], *, is_recorded: bool
+) -> bool:
+    """True if a setting can replace a value of the template. Another image may not know it, and needs new pods anyway.
+
+    While no member reports, the template's record of an earlier decision counts.
+    """
     if ctx.failed_change is not None:
         return True  # the last working template returns as it is
     present = in_effect(observed, ctx)
@@ -42,7 +50,7 @@ def _reloads(observed: Observed, ctx: Context, *, is_recorded: bool) -> bool:
         return False
     # A member publishes its tags together with its address. One that a forecast has started has neither.
     heard = [one for one in observed.instances if one.is_healthy and one.member is not None and one.member.host]
-    return all(map(reloads_rules, heard)) if heard else is_recorded
+    return all(map(takes_setting, heard)) if heard else is_recorded
 
 
 def _replaceable(observed: Observed) -> Iterator[str]:

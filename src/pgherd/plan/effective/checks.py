@@ -17,6 +17,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.verdicts import FieldVerdict, Verdicts
 from pgherd.plan.comparison.access_rules import with_rule_delivery
 from pgherd.plan.comparison.last_working import with_last_working
+from pgherd.plan.comparison.retention import with_retention_delivery
 from pgherd.plan.comparison.template_check import with_template_check
 from pgherd.plan.effective.access_rules import check_access_rules
 from pgherd.plan.effective.extensions import check_removed_extensions
@@ -66,4 +67,4 @@ def effective_context(observed: Observed, requested: Context) -> Context:
         if verdicts := tuple(check.judge(observed, ctx)):
             manifest = effective_manifest(ctx.postgresql, verdicts)
             ctx = replace(ctx, postgresql=manifest, verdicts=Verdicts((*ctx.verdicts, *verdicts)))
-    return with_rule_delivery(observed, ctx)
+    return with_retention_delivery(observed, with_rule_delivery(observed, ctx))

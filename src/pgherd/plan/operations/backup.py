@@ -15,6 +15,7 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.objects.operations import OperationStep, PostgresOperation
 from pgherd.facts.objects.view import fields
 from pgherd.facts.reports.archive import Archive, archive_of
+from pgherd.facts.reports.member_settings import has_earlier_image
 from pgherd.facts.run_state import RunState
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
@@ -42,6 +43,8 @@ def back_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
         return pending("Patroni is unreachable")
     archive = archive_of(patroni.members)
     begun = operation.step(NAME)
+    if obstacle := "" if begun else _obstacle_to_keeping(cluster, operation, archive):
+        return failed(obstacle)
     if begun is not None and "walg" in begun.before:
         return _poll_walg(cluster, operation, begun.before["walg"])
     if archive is None:
@@ -51,19 +54,45 @@ def back_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
         if instance is None:
             return pending("no member is healthy")
         before = {"backup": archive.backup, "tried": archive.tried, "member": instance.name}
+        before |= {"permanent": archive.permanent} if _keeps(operation) else {}
         step = OperationStep(name=NAME, before=before)
         return running(f"{instance.name} is taking a full base backup", step, _request(operation, instance))
     return _go_on(cluster, operation, begun, archive)
 
 
-def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep, archive: Archive) -> Progress:
-    is_working = operation.metadata.uid in archive.requests
+def _keeps(operation: PostgresOperation) -> bool:
+    return operation.spec.arguments.get("keep") == "true"
+
+
+def _obstacle_to_keeping(cluster: Cluster, operation: PostgresOperation, archive: Archive | None) -> str:
+    """A request to keep the backup must never give one that expires."""
+    if (keep := operation.spec.arguments.get("keep", "false")) not in ("true", "false"):
+        return f'arguments.keep is "{keep}". To fix: write "true" or "false"'
+    if _keeps(operation) and archive is None and _may_have_archive(cluster):
+        return "only pgherd's image can keep a backup, and no member with it reports an archive"
+    if _keeps(operation) and (earlier := [one.name for one in cluster.observed.instances if has_earlier_image(one)]):
+        return f"the image of {', '.join(earlier)} cannot keep a backup. To fix: update it to the operator's version"
+    return ""
+
+
+def _result(operation: PostgresOperation, begun: OperationStep, archive: Archive) -> str:
+    """Describe the new backup; empty if the members report none."""
     # A report can arrive after the request, and be about a backup that ended before it.
     is_answer = operation.metadata.uid in archive.answered and archive.tried < archive.backup
+    if _keeps(operation):
+        # Unlike an ordinary request, this one is not fulfilled by a scheduled backup.
+        is_new = is_answer and archive.permanent not in ("", begun.before.get("permanent"))
+        return f"{archive.permanent} is complete, and is kept until you release it" if is_new else ""
     is_later = is_answer or archive.backup >= (begun.start_time or "")
-    if archive.backup != begun.before.get("backup", "") and is_later and not is_working:
+    is_new = is_later and archive.backup != begun.before.get("backup", "")
+    return f"the base backup of {archive.backup} is complete" if is_new else ""
+
+
+def _go_on(cluster: Cluster, operation: PostgresOperation, begun: OperationStep, archive: Archive) -> Progress:
+    is_working = operation.metadata.uid in archive.requests
+    if not is_working and (result := _result(operation, begun, archive)):
         damage = f", but has corrupt pages: {archive.corrupt}. BackedUp names the fix" if archive.corrupt else ""
-        return succeeded(f"the base backup of {archive.backup} is complete{damage}")
+        return succeeded(f"{result}{damage}")
     if archive.tried != begun.before.get("tried", "") and not is_working:
         return failed(archive.unsaved)
     name = begun.before.get("member", "")
@@ -119,4 +148,5 @@ def _request(operation: PostgresOperation, instance: Instance) -> RequestBackup:
         request=operation.metadata.uid,
         pod=instance.name,
         uid=instance.uid,
+        keep=_keeps(operation),
     )

@@ -412,6 +412,7 @@ class RequestBackup(Step):
     uid: str
     with_walg: bool = False
     polls: bool = False
+    keep: bool = False
 
     @property
     def is_routine(self) -> bool:
@@ -422,4 +423,5 @@ class RequestBackup(Step):
         return f"Pod/{self.pod}"
 
     def describe(self) -> str:
-        return f"{'read the state of the' if self.polls else 'take a full'} base backup in {self.pod}"
+        kept = ", and keep it" if self.keep else ""
+        return f"{'read the state of the' if self.polls else 'take a full'} base backup in {self.pod}{kept}"

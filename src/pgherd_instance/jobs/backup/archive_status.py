@@ -5,7 +5,9 @@
 ``restore``
     the expected seconds of its restore, if they are many
 ``since``
-    the earliest point in time that can be restored
+    the earliest point in time that can be restored, apart from older permanent backups
+``permanent``
+    the name of the newest permanent backup
 ``gaps``
     the most recent ranges that cannot be restored, each as ``[begin, end]``
 ``broken``, ``corrupt``, ``unverified``
@@ -71,6 +73,7 @@ from pgherd_instance.postgres import connection
 from pgherd_instance.system import progress_file, whole_files
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs import REQUEST_BACKUP, Request
+from pgjobs.queries import BackupArguments
 from pgjobs.values import format_time
 
 TAG = "archive"
@@ -197,11 +200,13 @@ def _dated(check: Check, previous: dict[str, Any]) -> dict[str, Any]:
 
 def summary_of(contents: Contents, broken: str) -> dict[str, Any]:
     """Return the facts about surveyed contents."""
-    possible = all_windows(contents)
+    possible = [window for window in all_windows(contents) if not window.kept]
     facts: dict[str, Any] = {"broken": broken} if broken else {}
     if contents.backups:
         newest = max(contents.backups, key=lambda backup: backup.finished)
         facts |= {"backup": format_time(newest.finished)}
+        permanent = [backup.name for backup in contents.backups if backup.permanent]
+        facts |= {"permanent": permanent[-1]} if permanent else {}
         facts |= {"since": format_time(possible[0].start)} if possible else {}
         gaps = [(previous.end, later.start) for previous, later in pairwise(possible) if previous.end < later.start]
         if len(gaps) > GAPS:
@@ -242,6 +247,11 @@ def requested(data: Path) -> str:
     return _text(VolumeLayout(data).backup_request)
 
 
+def is_to_keep(data: Path, request: str) -> bool:
+    """True if this request asks for a permanent backup."""
+    return bool(request) and _text(VolumeLayout(data).kept_request) == request
+
+
 def _text(file: Path) -> str:
     """Return the content of a state file, or '' if it is missing."""
     try:
@@ -268,6 +278,8 @@ def answer(request: Request) -> None:
     """
     data = connection.data()
     if not request.id or request.id not in (requested(data), _backups(data).get("answered")):
+        if request.id and request.arguments_as(BackupArguments).keep:
+            whole_files.write_durably(VolumeLayout(data).kept_request, request.id)
         whole_files.write(VolumeLayout(data).backup_request, request.id or UNNAMED)
 
 

@@ -4,7 +4,8 @@ In every pod, the supervisor starts this program at the time that its last run s
 state: a backup is due if the archive has none since the last scheduled time. This also covers new clusters and
 scheduled times at which no pod was running. It runs at least every hour, and when the archiver notices a change.
 The leader takes a full backup if the newest one no longer restores the cluster (``soundness``).
-Each run also uploads the switches that its data has recorded, so that a rollback never waits for the archive.
+Each run also uploads the cluster's manifest and the switches that its data has recorded, so that neither an edit nor a
+rollback waits for the archive.
 
 One member takes the backup. To spare the primary, this is a replica with little lag. Asynchronous replicas come first
 and names break ties, so all pods choose the same one. If it does not start in time, the primary takes the backup.
@@ -51,9 +52,11 @@ from pgarchive.copy.state import request_comparison
 from pgarchive.errors import ArchiveError, ConfigurationError, Refused
 from pgarchive.expiry import earlier_versions, removal, renewal, retention
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, BackupName
+from pgarchive.ownership import description
 from pgarchive.ownership.guard import NotOwner, require_owner
 from pgarchive.survey import survey
 from pgarchive.system import environment, numbers
+from pgherd_instance.config import archive_updates
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.generations import history
 from pgherd_instance.jobs import promotion_report, restored_volume
@@ -148,7 +151,7 @@ def main(arguments: Sequence[str]) -> int:
         if options.next:
             layout.check_needed.unlink(missing_ok=True)
         try:
-            next_check = run(environment.enter(options.environment), now=options.now, request=request)
+            next_check = run(options.environment, now=options.now, request=request)
             status = 0
         except ServerNotReady:
             logger.info("the base backup waits until PostgreSQL accepts connections")
@@ -177,11 +180,12 @@ def main(arguments: Sequence[str]) -> int:
         return status
 
 
-def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> datetime:
-    """Take a backup if one is due on this member or was requested.
+def run(directory: Path, *, now: bool, request: str = "") -> datetime:
+    """Take a backup if one is due on this member or was requested. ``directory`` has the archive's variables.
 
     Returns the time of the next check. Raises ArchiveError, or ServerNotReady unless a user waits for the result.
     """
+    variables = environment.enter(directory)
     data, name, members = connection.data(), connection.member_name(), cluster_members()
     archive = open_archive(variables)
     require_owner(archive.store)
@@ -189,6 +193,7 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
     promotion_report.compare(archive.wal, data, name)
     settings = settings_of(variables)
     _upload_records(archive, data)
+    _upload_manifest(archive, directory)
     request_comparison(variables)
     standby_leader = next((member["name"] for member in members if member["role"] == "standby_leader"), None)
     check = partial(soundness.check, archive, data, is_standby_leader=name == standby_leader)
@@ -209,13 +214,12 @@ def run(variables: Mapping[str, str], *, now: bool, request: str = "") -> dateti
         if not (now or request or _server_accepts_connections()):
             raise ServerNotReady
         with _closing_gap(data), attempt(data, request, now=now), archive_status.reporting_progress(data):
-            take_backup(archive, variables, members, full=at_once)
+            take_backup(archive, variables, members, full=at_once, keep=archive_status.is_to_keep(data, request))
         found = check(found.contents)
         soundness.note_backup(data, found)
         request_comparison(variables)
         # Expire only after a successful backup. While backups fail, the old ones are the only ones.
-        remaining, kept = expire(archive, found.contents, settings.retained)
-        kept = ". ".join(filter(None, (kept, expire_earlier_versions(variables, remaining, settings.retained))))
+        remaining, kept = apply_retention(archive, found.contents, directory)
         found = replace(found, contents=remaining)
     problems = ". ".join(filter(None, (settings.problem, key_warning(archive.codec.key_expires, datetime.now(UTC)))))
     expires = key_expiry(archive.codec)
@@ -248,6 +252,15 @@ def _upload_records(archive: Archive, data: Path) -> None:
     if recorded := written_by.read(data):
         writer = writers.Writer(recorded.version, recorded.since)
         writers.upload(archive.store, stored_identifier(data), writer)
+
+
+def _upload_manifest(archive: Archive, directory: Path) -> None:
+    """A bucket's policy that forbids this object, or its replacement, must not prevent a backup."""
+    if described := archive_updates.noted_manifest(directory):
+        try:
+            description.store(archive.stores[-1], described)
+        except Refused as error:
+            logger.warning("the archive does not get the cluster's current manifest: %s", error)
 
 
 def _request_if_unsound(data: Path, found: soundness.Soundness) -> None:
@@ -290,9 +303,14 @@ def require_archive_mode() -> None:
 
 
 def take_backup(
-    archive: Archive, variables: Mapping[str, str], members: Sequence[Mapping[str, Any]], *, full: bool
+    archive: Archive,
+    variables: Mapping[str, str],
+    members: Sequence[Mapping[str, Any]],
+    *,
+    full: bool,
+    keep: bool = False,
 ) -> None:
-    """Back up this pod's server. Raises ArchiveError."""
+    """Back up this pod's server. ``keep`` makes the backup permanent. Raises ArchiveError."""
     require_archive_mode()
     if variables.get("WALG_BACKUP_COMPRESSION_METHOD"):
         archive = open_archive({**variables, "WALG_COMPRESSION_METHOD": variables["WALG_BACKUP_COMPRESSION_METHOD"]})
@@ -302,7 +320,7 @@ def take_backup(
     policy = backup.policy_of(variables)
     policy = replace(
         policy,
-        copy=replace(policy.copy, maker=connection.member_name()),
+        copy=replace(policy.copy, maker=connection.member_name(), permanent=keep),
         primary=primary,
         replication=tuple(make_conninfo(**login) for login in connection.replication()),
     )
@@ -347,6 +365,17 @@ def settings_of(variables: Mapping[str, str]) -> Settings:
     for problem in problems:
         logger.error("%s", problem)
     return Settings(schedule, retained, "; ".join(problems))
+
+
+def apply_retention(archive: Archive, contents: Contents, directory: Path) -> tuple[Contents, str]:
+    """Like :func:`expire`, for all major versions.
+
+    It reads the variables in ``directory`` again, because the retention may have been raised during a long backup.
+    """
+    variables = environment.read(directory)
+    retained = settings_of(variables).retained
+    remaining, kept = expire(archive, contents, retained)
+    return remaining, ". ".join(filter(None, (kept, expire_earlier_versions(variables, remaining, retained))))
 
 
 def expire(archive: Archive, contents: Contents, number: int | None) -> tuple[Contents, str]:

@@ -86,8 +86,7 @@ def run(variables: Mapping[str, str], data: Path, state: State) -> None:
     contents = _check_with_inventory(copy, state)
     renewal.renew_records(copy)
     renewal.renew_histories(copy, contents, data / "pg_wal", WalDirectory(data, "").latest_timeline())
-    remaining, _ = base_backups.expire(copy, contents, retained)
-    base_backups.expire_earlier_versions(of_copy, remaining, retained)
+    remaining, _ = base_backups.apply_retention(copy, contents, Path(variables[VARIABLE]))
     _record(state, copy, remaining)
 
 

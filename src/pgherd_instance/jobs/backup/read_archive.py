@@ -3,6 +3,8 @@
 The last line of output is JSON with one entry per archive, newest data first. ``--deleted`` lists the archives of all
 clusters that ever had this name; each ``uid`` has its own. ``owner`` is the recorded cluster or null, and
 ``foreign`` is true if the record does not name this pod's namespace and name. ``history`` is that of the whole cluster.
+
+``--find`` and ``--erase`` print the results of :mod:`~pgherd_instance.jobs.backup.deleted_archives` instead.
 """
 
 from __future__ import annotations
@@ -11,25 +13,16 @@ import argparse
 import json
 import os
 import sys
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
-from datetime import datetime
-from typing import Any
-from uuid import UUID
+from collections.abc import Mapping, Sequence
 
 from pgarchive import wal
-from pgarchive.catalog import Directory, read_catalog
-from pgarchive.choose import all_windows
-from pgarchive.commands import backups
 from pgarchive.copy import stores
-from pgarchive.errors import ArchiveError, Damaged, Refused
-from pgarchive.locate import periods
-from pgarchive.ownership import record
-from pgarchive.store import open_store
-from pgarchive.survey import survey
-from pgherd_instance.config import machine, wal_environment
-from pgherd_instance.config.environment import Environment, parse, with_secret_files
+from pgarchive.errors import ArchiveError
+from pgherd_instance.config import wal_environment
+from pgherd_instance.config.environment import parse, with_secret_files
 from pgherd_instance.config.wal_environment import COPY, OWN
+from pgherd_instance.jobs.backup import deleted_archives
+from pgherd_instance.jobs.backup.archive_listing import UID, entries, newest_first, suffixes
 from pgherd_instance.system import signals, user
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import READ_ARCHIVE, Request
@@ -38,8 +31,6 @@ from pgjobs.queries import ArchiveArguments, ArchiveEntry
 COMMAND = "read-archive"
 FOR_COPY = 10.0
 """Seconds within which the second store must answer."""
-UID = "WAL_BUCKET_SCOPE_SUFFIX"
-"""Variable with the path component that distinguishes clusters of the same name."""
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -48,11 +39,28 @@ def main(arguments: Sequence[str]) -> int:
     parser = argparse.ArgumentParser(prog=COMMAND)
     parser.add_argument("--deleted", action="store_true", help="include all clusters that had this name")
     parser.add_argument("--copy", action="store_true", help="read the copy in the second store instead")
+    parser.add_argument("--find", action="store_true", help="list whole archives with their owners and manifests")
+    parser.add_argument("--every-name", action="store_true", help="with --find: not only this pod's name")
+    parser.add_argument("--every-namespace", action="store_true", help="with --find: not only this pod's namespace")
+    parser.add_argument("--existing", nargs="*", default=(), metavar="UID", help="with --find: skip these clusters")
+    parser.add_argument("--erase", metavar="UID", help="delete the archive of this pod's name with that uid")
     options = parser.parse_args(arguments)
     user.drop_root(parse(os.environ).paths, COMMAND, *arguments)
-    entries = answer(Request.of(READ_ARCHIVE, ArchiveArguments(deleted=options.deleted, copy=options.copy)))
-    sys.stdout.write(f"\n{json.dumps(entries)}\n")
+    try:
+        sys.stdout.write(f"\n{json.dumps(_result(options))}\n")
+    except ArchiveError as error:
+        raise InstanceError(str(error)) from None
     return 0
+
+
+def _result(options: argparse.Namespace) -> object:
+    if options.erase is not None:
+        return deleted_archives.erase(options.erase)
+    if options.find:
+        return deleted_archives.find(
+            every_name=options.every_name, every_namespace=options.every_namespace, existing=set(options.existing)
+        )
+    return answer(Request.of(READ_ARCHIVE, ArchiveArguments(deleted=options.deleted, copy=options.copy)))
 
 
 def answer(request: Request) -> list[ArchiveEntry]:
@@ -63,12 +71,10 @@ def answer(request: Request) -> list[ArchiveEntry]:
     try:
         if copy := arguments.copy and wal_environment.variables(environment, COPY, ""):
             _require_answer(wal_environment.variables(environment, OWN, ""), copy)
-        suffixes = _suffixes(environment, which) if arguments.deleted else [environment.variables.get(which + UID, "")]
-        found = [entry for suffix in suffixes for entry in _entries(environment, which, suffix)]
+        paths = suffixes(environment, which) if arguments.deleted else [environment.variables.get(which + UID, "")]
+        return newest_first(entry for suffix in paths for entry in entries(environment, which, suffix))
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
-    found.sort(key=lambda entry: entry[0], reverse=True)
-    return [entry for _, entry in found]
 
 
 def _require_answer(first: Mapping[str, str], copy: Mapping[str, str]) -> None:
@@ -78,81 +84,3 @@ def _require_answer(first: Mapping[str, str], copy: Mapping[str, str]) -> None:
         wal.open_archive(copy).require_answer(FOR_COPY)
     except ArchiveError as error:
         raise InstanceError(stores.explain(error, copy)) from None
-
-
-def _entries(environment: Environment, which: str, suffix: str) -> Iterator[tuple[datetime, ArchiveEntry]]:
-    """Yield (time of its last use, entry) for each major version that has a base backup."""
-    environment = replace(environment, variables={**environment.variables, which + UID: suffix})
-    places: dict[str, tuple[str, Mapping[str, str]]] = {}
-    for major in machine.installations(environment.paths):
-        variables = wal_environment.variables(environment, which, major)
-        if not variables:
-            raise InstanceError(f"no {'copy' if which == COPY else 'archive'} is configured")
-        if wal_environment.has_directory(variables):
-            # One prefix may serve all versions.
-            places.setdefault(str(open_store(variables)), (major, variables))
-    catalog = read_catalog(variables for _, variables in places.values())
-    catalog.require_readable()
-    for (major, variables), directory in zip(places.values(), catalog.directories, strict=True):
-        if found := directory.contents.backups and backups.described(directory.archive):
-            surveyed = survey(directory.archive, directory.contents)
-            windows = [backups.describe_window(window) for window in all_windows(surveyed)]
-            owner, is_foreign = _ownership(environment, variables)
-            entry = ArchiveEntry(
-                uid=suffix.strip("/"),
-                major=major,
-                backups=found,
-                windows=windows,
-                owner=owner,
-                foreign=is_foreign,
-                location=_location(environment, variables),
-                history=catalog.history.document,
-            )
-            yield _last_use(directory), entry
-
-
-def _last_use(directory: Directory) -> datetime:
-    """Return the time of the newest backup, or of a later rollback to its data."""
-    contents = directory.contents
-    starts = (period.start for period in periods(contents.history) if contents.branches_of(period.generation))
-    return max([contents.backups[-1].finished, *starts])
-
-
-def _ownership(environment: Environment, variables: Mapping[str, str]) -> tuple[Mapping[str, Any] | None, bool]:
-    """Return the archive's recorded owner, and True if this cluster may not write to it."""
-    root = open_store(record.without_version(variables))
-    try:
-        stored = record.read(root)
-    except (Refused, Damaged):
-        stored = None
-    if stored is None:
-        return None, False
-    writers = (stored.owner, *record.sharers(root, stored))
-    return stored.owner.document, wal_environment.cluster(environment) not in writers
-
-
-def _location(environment: Environment, variables: Mapping[str, str]) -> Mapping[str, Any]:
-    name = next(name for name in variables if name.endswith("_PREFIX"))
-    return {"variable": name, "prefix": variables[name], "fixed": variables[name] in environment.variables.values()}
-
-
-def _suffixes(environment: Environment, which: str) -> Iterator[str]:
-    """Yield the suffixes of all paths that clusters of this name may have used, from the archive's directory names."""
-    marker = f"/{UUID(int=0)}"
-    marked = {**environment.variables, which + UID: marker}
-    variables = wal_environment.variables(replace(environment, variables=marked), which, "")
-    name = next((name for name in variables if name.endswith("_PREFIX")), "")
-    above, found, _ = variables.get(name, "").partition(f"{marker}/wal/")
-    if not found:
-        # A fixed prefix.
-        yield ""
-        return
-    above_all = {**variables, name: above}
-    # A folder that stands for a bucket lacks ``spilo`` until a cluster archives there.
-    if not all(wal_environment.has_directory({name: path}) for path in (above, above.rpartition("/")[0])):
-        return
-    for directory in open_store(above_all).listing("").directories:
-        suffix = "" if directory.strip("/") == "wal" else f"/{directory.strip('/')}"
-        # The path of a copy always has a uid.
-        if which != COPY or wal_environment.uid_in(suffix):
-            yield suffix

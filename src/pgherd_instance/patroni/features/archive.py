@@ -1,4 +1,4 @@
-"""Makes standbys keep WAL until it is archived, and adds the tags about archives and copies.
+"""Makes standbys keep WAL until it is archived, adds the tags about archives, and passes on their settings.
 
 With ``archive_mode = on``, a standby removes unarchived WAL, at the latest when it is promoted. WAL that a failed
 primary had not archived is then lost, and no restore can cross the gap. With ``always``, a standby also calls the
@@ -18,11 +18,38 @@ from pathlib import Path
 from typing import Any
 
 from pgarchive.copy.state import State
+from pgherd_instance.config import archive_updates
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.copy import copy_progress
 from pgherd_instance.postgres import recovery_report
 from pgherd_instance.system.supervision import COPY_ENVIRONMENT, LOG_ENVIRONMENT, WAL_ENVIRONMENT
 from pgherd_instance.system.volume import VolumeLayout
+from pgjobs.member_settings import MANIFEST, RETENTION, SECTION, unpacked
+
+
+class Updates:
+    """Gives the archive's programs the retention and the manifest from the dynamic configuration."""
+
+    def __init__(self) -> None:
+        self._written: tuple[object, object] | None = None
+
+    def write(self, ha: Any) -> None:
+        """Write them if they have changed. After a failure, the next cycle tries again."""
+        settings = ha.state_handler.config.get(SECTION) or {}
+        retention, manifest = present = settings.get(RETENTION), settings.get(MANIFEST)
+        own, copy = os.environ.get(WAL_ENVIRONMENT), os.environ.get(COPY_ENVIRONMENT)
+        if not own or present == self._written or not ha.patroni.config.dynamic_configuration:
+            return
+        with contextlib.suppress(OSError):
+            archive_updates.apply_retention(Path(own), Path(copy) if copy else None, retention)
+            if manifest and unpacked(manifest) != archive_updates.noted_manifest(Path(own)):
+                archive_updates.note_manifest(Path(own), manifest)
+                if ha.is_leader():
+                    VolumeLayout(Path(ha.state_handler.data_dir)).check_needed.touch()
+            self._written = present
+
+
+UPDATES = Updates()
 
 
 def archive_on_standbys(parameters: dict[str, Any], _section: Mapping[str, Any]) -> None:

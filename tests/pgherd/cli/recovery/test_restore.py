@@ -8,9 +8,9 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 from pgarchive.history import Generation, History, SwitchKind
-from pgherd.cli.recovery.backups import backup_notes
 from pgherd.client.queries import conninfo
 from pgherd.client.recovery.archive import ArchiveContent, Window, as_windows, locate_archive
+from pgherd.client.recovery.base_backups import backup_notes
 from pgherd.client.recovery.in_place import require_current_version
 from pgherd.client.recovery.lost_database import longer, renamed
 from pgherd.client.recovery.newest_wal import reaches

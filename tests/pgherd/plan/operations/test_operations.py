@@ -359,3 +359,26 @@ def test_a_backup_runs_until_the_members_report_a_new_one(
     message = f"{ONE} is taking a full base backup"
     made = told(archiving(**facts), operation("Backup", status={**begun, "message": message}))
     assert [line for line in made if line != write("Running", message)] == expected
+
+
+@pytest.mark.parametrize(
+    ("facts", "expected"),
+    [
+        ({}, "Running"),
+        ({"answered": "uid-of-wish", "permanent": "base_1"}, "Running"),
+        ({"answered": "uid-of-wish", "permanent": "base_2"}, "Succeeded"),
+    ],
+    ids=["a scheduled one", "an earlier kept one", "done"],
+)
+def test_only_a_new_kept_backup_fulfills_a_request_to_keep_one(facts: dict[str, str], expected: str) -> None:
+    begun = running("base backup", "11:59:50", backup="", tried="", member=ONE, permanent="base_1")
+    members = archiving(backup="2026-03-02T11:59:58Z", **facts)
+    assert expected in told(members, operation("Backup", keep="true", status=begun))[0]
+
+
+def test_an_image_that_would_let_the_backup_expire_takes_none() -> None:
+    earlier = [member.but(tags={**member.tags, "settings": True}) for member in archiving()]
+    (line,) = told(earlier, operation("Backup", keep="true"))
+    assert f"the image of {ZERO}, {ONE} cannot keep a backup" in line
+    (line,) = told(archiving(), operation("Backup", keep="yes"))
+    assert 'write "true" or "false"' in line

@@ -16,7 +16,7 @@ from pgarchive import manifest, proof
 from pgarchive.archive import Archive, open_archive
 from pgarchive.commands.backups import described
 from pgarchive.proof import Proof
-from pgherd.cli.recovery.backups import backup_notes
+from pgherd.client.recovery.base_backups import backup_notes
 from pgherd_instance.config.wal_environment import BUCKETS_DIRECTORY
 from pgherd_instance.jobs.backup import archive_status, integrity
 from pgherd_instance.jobs.backup.prove_backup import Evidence

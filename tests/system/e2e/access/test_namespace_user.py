@@ -184,8 +184,7 @@ def test_recovery(team: Team) -> None:
     user.run("delete", f"{NAME}-look", "--yes", "--no-wait")
     assert "clone:" in user.run("clone", NAME, "--at", at, "--as", "acid-other", "--dry-run").out
     assert "clone:" in same("restore", NAME, "--at", at, "--dry-run").out
-    first = backups.splitlines()[1].split()[-1]
-    assert first in user.run("backups", NAME, "--deleted").out, "a new pod has the withheld credentials"
+    assert "no archives of deleted" in user.run("backups", "--deleted").out, "a new pod has the withheld credentials"
 
 
 @covers("promote", "demote", "import", "export")

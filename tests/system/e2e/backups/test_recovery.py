@@ -234,9 +234,9 @@ def test_a_cluster_that_does_not_start_is_restored_and_so_is_a_deleted_one(archi
     uid = archived.api.get(cluster.path)["metadata"]["uid"]
     done(archived, "delete", cluster.name, "--yes")
     eventually(lambda: not cluster.pods(), "its pods are gone")
-    refusal = pgherd(archived, "restore", cluster.name, "--at", timestamp.isoformat()).stderr
+    refusal = pgherd(archived, "clone", cluster.name, "--at", timestamp.isoformat()).stderr
     advice = refusal.partition("If it was deleted: pgherd ")[2].partition(". ")[0]
-    assert f"uid: {uid}" in done(archived, *advice.split())
+    assert f"/{uid}/wal" in done(archived, *advice.split())
 
 
 @pytest.mark.long

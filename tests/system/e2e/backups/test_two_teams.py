@@ -111,7 +111,7 @@ def test_neither_team_notices_the_other(company: Platform) -> None:
     for cluster in (copy, staging):
         delete(cluster)
     listed = pgherd(company, staging, "backups", "--deleted")
-    assert (f"uid: {own}" in listed, uid in listed, listed.count("to restore the latest data")) == (True, False, 1)
+    assert (own in listed, uid in listed, listed.count("to restore the latest data")) == (True, False, 1)
     assert seen_by(prod, archive) == before
 
 

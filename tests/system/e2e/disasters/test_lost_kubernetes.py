@@ -8,7 +8,6 @@ import logging
 from datetime import datetime, timedelta
 
 import pytest
-import yaml
 
 from tests.support.platform.clusters import SYNCHRONOUS, Cluster, Writer
 from tests.support.platform.platforms import eventually, kill_at_once, platform
@@ -51,10 +50,9 @@ def test_the_rows_of_an_incomplete_wal_file_survive(fails_over):
             done(place, "delete", cluster.name, "--yes")
             eventually(lambda: not cluster.children("persistentvolumeclaims"), "the volumes are gone")
 
-        advice = done(place, "backups", cluster.name, "--deleted").partition("a new cluster with PostgreSQL 18:\n")[2]
-        restored = Cluster(place.api, "acid-found").create(
-            numberOfInstances=1, **yaml.safe_load(advice.split("\n\n")[0])
-        )
+        advice = done(place, "backups", cluster.name, "--deleted").partition("the latest data: pgherd ")[2]
+        done(place, *advice.split(), "--as", "acid-found", "--yes")
+        restored = Cluster(place.api, "acid-found")
         restored.wait_settled(members=1)
         found = set(restored.ask("SELECT array_agg(number) FROM written"))
         lost = writer.acknowledged - found
