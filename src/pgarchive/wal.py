@@ -18,13 +18,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import replace
 from datetime import datetime
-from itertools import compress, groupby, takewhile
+from itertools import chain, compress, groupby, takewhile
 from pathlib import Path
 from typing import BinaryIO
 
 from pgarchive import tails
 from pgarchive.codec.codec import Codec, codec_of, split_name
-from pgarchive.errors import AlreadyStored, ArchiveError, Damaged, ForeignContent, Missing, Refused, Unavailable
+from pgarchive.errors import AlreadyStored, ArchiveError, Damaged, ForeignContent, Frozen, Missing, Refused, Unavailable
 from pgarchive.names import (
     BACKUP_DIRECTORY,
     SENTINEL_SUFFIX,
@@ -203,8 +203,17 @@ class WalArchive:
 
     def archived_at(self, name: str) -> datetime | None:
         """Return the store's time of this file, or None if it is not archived. Raises Unavailable."""
-        found = filter(None, map(self._store.stat, self._codec.names(f"{WAL_DIRECTORY}/{name}")))
+        likely, *others = self._codec.names(f"{WAL_DIRECTORY}/{name}")
+        found = filter(None, map(self._store.stat, chain([likely], filter(self._exists, others))))
         return next((stored.modified for stored in found), None)
+
+    def _exists(self, name: str) -> bool:
+        """For a name that is probably missing. A read finds that out with one request, and ``stat`` with two."""
+        try:
+            next(self._store.read(name), None)
+        except (Missing, Frozen) as error:
+            return isinstance(error, Frozen)
+        return True
 
     def has_wal(self, timeline: int) -> bool:
         """True if the archive has a segment or a tail of this timeline. Raises Unavailable."""
@@ -292,7 +301,7 @@ class WalArchive:
         with contextlib.suppress(Missing):
             return likely, self._store.read(likely)
         with ThreadPoolExecutor(len(others), "find") as threads:
-            found = next(compress(others, threads.map(self._store.stat, others)), None)
+            found = next(compress(others, threads.map(self._exists, others)), None)
         if found:
             return found, self._store.read(found)
         raise Missing(f"{name} is not in {self}")
