@@ -15,10 +15,12 @@ class DelayingProxy:
     """Forwards TCP connections in its own process. Both limits can change while it runs.
 
     ``seconds`` delays what a client sends first, or after an answer. ``rate`` is each connection's bytes a second.
+    ``requests`` counts the delays, which without TLS is the number of requests.
     """
 
     def __init__(self, address: str) -> None:
         self.seconds, self.rate = (multiprocessing.Value("d", 0.0, lock=False) for _ in range(2))
+        self.requests = multiprocessing.Value("q", 0, lock=False)
         self._store = urlsplit(address)
         with socket.create_server((self._store.hostname, 0)) as listener:
             self.address = f"{self._store.scheme}://{self._store.hostname}:{listener.getsockname()[1]}"
@@ -43,6 +45,7 @@ class DelayingProxy:
                 while piece := await reader.read(PIECE):
                     is_request, is_answered = reader is client_in and is_answered, reader is store_in
                     if is_request:
+                        self.requests.value += 1
                         await asyncio.sleep(self.seconds.value)
                     if rate := self.rate.value:
                         await asyncio.sleep(len(piece) / rate)
