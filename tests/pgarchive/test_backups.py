@@ -6,7 +6,9 @@ Replay hides a broken restore, because page images in the WAL bring lost files b
 
 from __future__ import annotations
 
+import os
 import re
+import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
@@ -19,7 +21,7 @@ from pgarchive import recovery, sentinel, server
 from pgarchive.archive import Archive, open_archive, read_contents
 from pgarchive.archiver.recovery import fetching
 from pgarchive.archiver.standby import is_settled
-from pgarchive.archiver.wal_directory import WalDirectory
+from pgarchive.archiver.wal_directory import MARKS, URGED, WalDirectory
 from pgarchive.backup import backup, full
 from pgarchive.backup.backup import NotArchived
 from pgarchive.backup.draft import Draft
@@ -540,3 +542,24 @@ def test_recovery_reports_how_much_wal_it_has_replayed() -> None:
         lines: list[str] = []
         with listening(lines.append), reporting_progress(copy.data, choice), copy.running(restore_command=stalling):
             eventually(lambda: any(expected in line for line in lines), expected)
+
+
+def test_a_standby_sends_at_once_what_its_backup_waits_for() -> None:
+    with source(17) as original, place(17) as standby:
+        primary, archive = original.database, original.archive
+        with primary.running() as writer:
+            copied = standby.program("pg_basebackup", "-D", standby.data, "-d", primary.conninfo, "-R", "-c", "fast")
+            assert copied.returncode == 0, copied.stderr
+            directory = WalDirectory(standby.data, "")
+            with standby.running(archive_mode="always"):
+                writer.execute("CREATE TABLE event AS SELECT 42 AS n")
+                ((name,),) = writer.execute("SELECT pg_walfile_name(pg_switch_wal())")
+                eventually(lambda: directory.waits_since(name), "the standby has the file")
+                # The primary's minute has not begun, so only the backup can end the wait.
+                ready, later = directory.path / f"archive_status/{name}.ready", time.time() + 3600
+                os.utime(ready, (later, later))
+                directory.urge()
+                assert not directory.is_urged(name), "a later file is left to the primary"
+                os.utime(directory.path / MARKS / URGED, (later, later))
+                with Draft(archive, BackupName(name)):
+                    assert not is_settled(archive.wal, directory, name)

@@ -5,8 +5,8 @@ WAL, but with ``archive_mode = on`` they remove it at a checkpoint, at the lates
 therefore use ``archive_mode = always``, so that a standby keeps each file until it is acknowledged.
 
 Invariant: a standby's file is acknowledged once it is in the archive, whichever member uploaded it. The standby uploads
-a file itself if it is still missing after a minute: the primary is down or cannot reach the store. After a promotion it
-uploads immediately.
+a file itself if it is still missing after a minute: the primary is down or cannot reach the store. It uploads at once
+after a promotion, and when a backup of a standby cluster waits.
 
 There are two exceptions: WAL is dropped while the archive has no backup, and ``pg_basebackup`` acknowledges the
 segments that it copies. In a standby cluster, no primary archives them either. ``recall_wal`` makes up for both when a
@@ -50,10 +50,10 @@ def is_settled(archive: WalArchive, directory: WalDirectory, name: str) -> bool:
             return False
         if directory.is_stopping():
             raise Postponed(f"{name} is left to the primary; this standby stops")
-        if time.monotonic() >= next_check:
+        if directory.is_urged(name) or time.monotonic() >= next_check:
             if archive.has(name):
                 return True
-            if time.time() > directory.waits_since(name) + FOR_PRIMARY:
+            if directory.is_urged(name) or time.time() > directory.waits_since(name) + FOR_PRIMARY:
                 # WAL is useless without a base backup, as in a standby cluster whose source has the archive.
                 return not archive.has_backups()
             next_check = time.monotonic() + pause

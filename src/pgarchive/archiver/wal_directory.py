@@ -20,7 +20,7 @@ from pgarchive.control_file import ControlFile
 from pgarchive.names import Segment, Timeline, history_file, is_history, is_segment
 from pgarchive.wal_records import PAGE, is_written
 
-MARKS = "archived"
+MARKS, URGED = "archived", "urged"
 READY, DONE = ".ready", ".done"
 _TIMELINE = "[0-9A-F]" * 8
 
@@ -147,6 +147,18 @@ class WalDirectory:
             return (self.path / "archive_status" / f"{name}{READY}").stat().st_mtime
         except FileNotFoundError:
             return 0
+
+    def urge(self) -> None:
+        """Record that a backup waits for the files that are ready, and that no primary will archive them."""
+        self._marks.parent.mkdir(exist_ok=True)
+        (self._marks.parent / URGED).touch()
+
+    def is_urged(self, name: str) -> bool:
+        """True if this file was ready at the last :meth:`urge`."""
+        try:
+            return self.waits_since(name) <= (self._marks.parent / URGED).stat().st_mtime
+        except FileNotFoundError:
+            return False
 
     def is_outdated(self, name: str) -> bool:
         """True if the server switched to a newer timeline in or before this segment.

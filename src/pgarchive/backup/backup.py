@@ -125,11 +125,12 @@ def back_up(archive: Archive, data: Path, conninfo: str, policy: Policy) -> Back
 def _supply_wal(archive: Archive, data: Path, conninfo: str, leader: str, backup: Backup, segment_size: int) -> None:
     """Get the WAL of a standby's backup on its way. The backup is stored, even if a server has stopped since."""
     first = Segment.parse(BackupName.parse(backup.name).start, segment_size)
-    received = 0
+    received, lacks_primary = 0, False
     with suppress(ServerError), server.connect(conninfo) as connection:
         received = server.received(connection)
     try:
-        if leader and not server.switch_wal(leader) and received:
+        lacks_primary = bool(leader) and not server.switch_wal(leader)
+        if lacks_primary and received:
             _send_tail(archive.wal, data, backup, received, segment_size)
             # A tail counts only after a complete segment.
             first = first.plus(-1) if received < first.end else first
@@ -137,7 +138,10 @@ def _supply_wal(archive: Archive, data: Path, conninfo: str, leader: str, backup
         # The primary may have changed. The last WAL file will follow.
         logger.warning("%s", error)
     # This covers an increment, and a segment that was being dropped when a full backup began.
-    recall_wal(archive.wal, WalDirectory(data, ""), first, received or backup.finish_lsn - 1)
+    directory = WalDirectory(data, "")
+    recall_wal(archive.wal, directory, first, received or backup.finish_lsn - 1)
+    if lacks_primary:
+        directory.urge()
 
 
 def _renew_restart_point(
