@@ -40,6 +40,16 @@ KNOWS_TAG = "settings"
 """Tag of a member whose image reads the section."""
 LOADED_TAG = "loaded"
 """Tag with the :func:`settings_digest` of the dynamic configuration that the member has loaded."""
+LIMITS_TAG = "replayed_limits"
+"""Tag of a replica that waits for a restart: the value of each of these :data:`LIMITS` that its data demands."""
+LIMITS = {
+    "max_connections": "max_connections setting",
+    "max_locks_per_transaction": "max_locks_per_xact setting",
+    "max_prepared_transactions": "max_prepared_xacts setting",
+    "max_wal_senders": "max_wal_senders setting",
+    "max_worker_processes": "max_worker_processes setting",
+}
+"""The parameters that a hot standby cannot have lower than its primary, with their names in ``pg_controldata``."""
 STOP_TAG = "replayStop"
 """Tag with ``time``, the value of :data:`STOP_AT`, and ``state``. ``replayed`` says what made it too late.
 

@@ -54,6 +54,7 @@ TAGS = (
     upgrade_pause.ESTIMATE.tags,
     member_settings.tags,
     member_settings.LOADED.tags,
+    member_settings.REPLAYED.tags,
     inspection.tags,
     replay_stop.REPLAY_STOP.tags,
     data_writer.DATA_WRITER.tags,
@@ -74,6 +75,7 @@ BEFORE_CYCLE = (
     upgrade_pause.ESTIMATE.watch,
     right_to_lead.CANDIDACY.watch,
     member_settings.LOADED.note,
+    member_settings.REPLAYED.note,
 )
 AFTER_CYCLE = (
     full_volume.GUARD.apply,
@@ -123,7 +125,7 @@ WRAPPERS: Wrappers = {
         right_to_lead.CANDIDACY.add_report,
         quorum_votes.report_replay,
     ),
-    "patroni.ha.Ha.__init__": (dead_server.start_watcher, wal_volume.CARETAKER.start),
+    "patroni.ha.Ha.__init__": (dead_server.start_watcher, wal_volume.CARETAKER.start, archive.publish_when_woken),
     "patroni.ha.Ha.get_effective_tags": (_add_tags,),
     "patroni.ha.Ha.run_cycle": (_run_callbacks,),
     # This is the part of the cycle in which Patroni catches errors.

@@ -6,7 +6,7 @@ subreaper. So it adopts every orphan, and having no children proves that no proc
 * SIGTERM, SIGINT and SIGQUIT are forwarded as SIGTERM: Patroni stops PostgreSQL cleanly and releases the leader lock.
   A primary first writes a checkpoint, unless a second signal arrives. The only timeout is the pod's grace period,
   which the node enforces.
-* SIGHUP or a changed certificate makes Patroni reload.
+* SIGHUP or a changed certificate makes Patroni reload. SIGURG starts the programs that are due, and a cycle of Patroni.
 * If Patroni dies, the postmaster is stopped at once, and then all other processes. The supervisor exits with Patroni's
   status, so that the node restarts the container.
 * If Patroni hangs until its leader lock is about to expire, all processes are stopped in the same way. ``watchdog``
@@ -35,7 +35,16 @@ from pgherd_instance import LOG_FORMAT
 from pgherd_instance.postgres import postmaster
 from pgherd_instance.supervisor import helper_processes
 from pgherd_instance.supervisor.helper_processes import Checkpoint, Helper
-from pgherd_instance.system import children, processes, reexec, signals, termination_log, volume_lock, watchdog
+from pgherd_instance.system import (
+    children,
+    processes,
+    reexec,
+    signals,
+    supervision,
+    termination_log,
+    volume_lock,
+    watchdog,
+)
 from pgherd_instance.system.signals import STOP, bound_to_this
 from pgherd_instance.system.volume import VolumeLayout
 
@@ -58,6 +67,8 @@ def main(arguments: Sequence[str]) -> int:
     logging.basicConfig(level=logging.INFO, format=LOG_FORMAT)
     data, patroni_yml, *certificates = map(Path, arguments)
     children.load_shared()
+    with contextlib.suppress(OSError):
+        supervision.pid_file(patroni_yml).write_text(str(os.getpid()))
     status = run(["pgherd_instance.patroni", str(patroni_yml)], data, certificates)
     if status == 0 and VolumeLayout(data).archiver.exists() and not (data / "standby.signal").exists():
         _record_archived_end()
@@ -151,8 +162,8 @@ def _wait(
             logger.info("restarting: shutting down Patroni and PostgreSQL")
             asked = restarting = True
             os.kill(patroni, signal.SIGTERM)
-        elif number == signal.SIGHUP:
-            os.kill(patroni, signal.SIGHUP)
+        elif number in (signal.SIGHUP, supervision.WAKE):
+            os.kill(patroni, number)
         elif number is None and (now := _versions(certificates)) != versions:
             logger.info("the certificates have changed; reloading")
             os.kill(patroni, signal.SIGHUP)

@@ -13,10 +13,12 @@ import signal
 import sys
 from collections.abc import Callable
 
+from pgherd_instance.system.supervision import WAKE
+
 STOP = frozenset({signal.SIGTERM, signal.SIGINT, signal.SIGQUIT})
 RESTART = signal.SIGUSR1
 """Asks the supervisor to shut PostgreSQL down cleanly and re-execute the main program (``upgrade``)."""
-WATCHED = STOP | {signal.SIGCHLD, signal.SIGHUP, RESTART}
+WATCHED = STOP | {signal.SIGCHLD, signal.SIGHUP, RESTART, WAKE}
 
 
 class _Timespec(ctypes.Structure):

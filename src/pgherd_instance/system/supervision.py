@@ -6,7 +6,9 @@ the life of the pod. A supervisor of ``pgherd up`` outlives updates, so these na
 
 from __future__ import annotations
 
+import contextlib
 import os
+import signal
 from pathlib import Path
 
 PATRONI_YML = "PGHERD_PATRONI_YML"
@@ -21,6 +23,8 @@ LOG_ENVIRONMENT = "PGHERD_LOG_ENVIRONMENT"
 """Variable that points to the directory with the variables of log shipping. Unset without a bucket for logs."""
 RETRY = 60
 """Seconds until a scheduled program runs again after a failure."""
+WAKE = signal.SIGURG
+"""Tells the supervisor, and through it Patroni, that one of their files has changed. Any other process ignores it."""
 
 
 def next_run_file(directory: Path) -> Path:
@@ -31,6 +35,17 @@ def next_run_file(directory: Path) -> Path:
 def unpublished_faults(patroni_yml: Path) -> Path:
     """Return the file that exists while the pod's annotations may lack a fault that a job has found."""
     return patroni_yml.with_name("findings") / "unpublished"
+
+
+def pid_file(patroni_yml: Path) -> Path:
+    """Return the file with the supervisor's process ID."""
+    return patroni_yml.with_name("pgherd-supervisor.pid")
+
+
+def wake(patroni_yml: Path) -> None:
+    """Make the supervisor start the programs that are due, and Patroni publish its tags. Both would do so later."""
+    with contextlib.suppress(OSError, ValueError):
+        os.kill(int(pid_file(patroni_yml).read_text()), WAKE)
 
 
 def schedule_backup_check() -> None:

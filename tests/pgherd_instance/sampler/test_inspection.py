@@ -191,6 +191,14 @@ def test_a_difference_is_reported_only_after_a_cycle_of_patroni(member: Member) 
     member.names("work_mem", work_mem="9MB")
 
 
+def test_differences_from_before_a_restart_are_unknown(member: Member) -> None:
+    member.names("work_mem", work_mem="9MB")
+    written = (member.directory / exchange.REPORT_FILE).stat().st_mtime
+    assert exchange.read_tag(member.directory, server_start=written - 1)["differences"]
+    later = exchange.read_tag(member.directory, server_start=written + 1)
+    assert (later["differences"], later["unread"]) == ([], [exchange.RESTARTED])
+
+
 def test_an_old_report_is_withdrawn(member: Member) -> None:
     os.utime(member.directory / exchange.REPORT_FILE, (0, 0))
     assert exchange.read_tag(member.directory) == {"unread": list(NO_REPORT.unread)}

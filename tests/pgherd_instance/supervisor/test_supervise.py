@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pgherd_instance.system import reexec
+from pgherd_instance.system import reexec, supervision
 from tests.pgherd_instance.supervisor.supervised import PATIENCE, supervised, wait_for
 
 pytestmark = pytest.mark.system
@@ -54,12 +54,13 @@ def test_a_stop_signal_overrides_patronis_request_for_other_data(tmp_path: Path)
         assert process.wait(PATIENCE) == 0
 
 
-def test_sighup_is_forwarded(tmp_path: Path) -> None:
-    script = "trap 'echo hup > told' HUP; echo up > up; while :; do sleep 0.02; done"
+@pytest.mark.parametrize("number", [signal.SIGHUP, supervision.WAKE])
+def test_a_signal_to_reload_or_to_wake_is_forwarded(tmp_path: Path, number: int) -> None:
+    script = f"trap 'echo got > told' {number:d}; echo up > up; while :; do sleep 0.02; done"
     with supervised(tmp_path, script) as process:
         wait_for(tmp_path / "up")
-        process.send_signal(signal.SIGHUP)
-        assert wait_for(tmp_path / "told") == "hup"
+        process.send_signal(number)
+        assert wait_for(tmp_path / "told") == "got"
         assert process.poll() is None
 
 

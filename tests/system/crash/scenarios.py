@@ -76,7 +76,6 @@ TWO = {"numberOfInstances": 2}
 THREE = {"numberOfInstances": 3}
 POOLED = {**TWO, "enableConnectionPooler": True}
 BESIDE = {**POOLED, "connectionPooler": {"sidecar": True}}
-# A smaller value would reach the replica a minute after its primary, at each of the interruptions.
 PARAMETERS = {"version": "18", "parameters": {"max_connections": "177", "work_mem": "7MB"}}
 FINALIZERS = {"enable_finalizers": True, "enable_last_copy_deletion": True}
 

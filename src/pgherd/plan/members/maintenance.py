@@ -24,7 +24,7 @@ from pgherd.plan.databases.publications import in_time
 from pgherd.plan.leadership.only_standby import commits_need_standby, is_only_standby
 from pgherd.plan.members.causes import restart_reason
 from pgherd.plan.members.repetition import futile_restarts, why_not_restart
-from pgherd.plan.members.restart_order import only_decreases, take_smaller_values_at
+from pgherd.plan.members.restart_order import has_replayed_decreases, only_decreases, take_smaller_values_at
 from pgherd.plan.members.scaling import live_replicas
 from pgherd.plan.plan import Blocked
 from pgherd.plan.rollout_slots import held_back
@@ -92,7 +92,7 @@ def plan_restarts(cluster: Cluster, pending: Sequence[Member], outdated: Mapping
         if only_decreases(member):
             if outdated:
                 continue  # smaller values come after the rolling update
-            if wait := _for_primary(cluster, instance):
+            if not has_replayed_decreases(member) and (wait := _for_primary(cluster, instance)):
                 yield wait
                 return
         step = _restart(cluster, member, instance)
@@ -113,7 +113,7 @@ def _for_primary(cluster: Cluster, replica: Instance) -> Wait | None:
     if since is None and resource is not None and resource.loses_conditions:
         since = LONG_AGO  # else this would wait forever
     seconds = (take_smaller_values_at(leader, since or cluster.now) - cluster.now).total_seconds()
-    reason = f"{replica.name} restarts a minute after {leader.name}, when it can apply the lower values"
+    reason = f"{replica.name} restarts once it has replayed the lower values of {leader.name}"
     return Wait(reason=reason, seconds=seconds) if seconds > 0 else None
 
 

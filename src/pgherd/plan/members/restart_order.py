@@ -6,8 +6,8 @@ breaks only a replica. Synchronous standbys are the last replicas: commits block
 that member should not need a restart afterwards.
 
 A replica starts with the values recorded in its data if these are higher, so restarting it early for a decrease has no
-effect. Decreases therefore come last: after any rolling update the primary restarts, and a minute later the replicas
-follow one by one.
+effect. Decreases therefore come last: after any rolling update the primary restarts, and each replica follows
+once it has replayed the new values.
 
 Each pass computes the order from the pending changes. With both increases and decreases, it is replicas, primary,
 replicas again. A standby cluster cannot go below its source's values, so a decrease alone restarts none of its members.
@@ -15,22 +15,15 @@ replicas again. A standby cluster cannot go below its source's values, so a decr
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from datetime import datetime, timedelta
 
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole, PatroniCluster, PendingChange
+from pgjobs.member_settings import LIMITS, LIMITS_TAG
 
 AFTER_PRIMARY = timedelta(minutes=1)
-"""Time for every Patroni to load a change, and for replicas to replay a restarted primary's values, even under load."""
-HOT_STANDBY_PARAMETERS = frozenset(
-    {
-        "max_connections",
-        "max_locks_per_transaction",
-        "max_prepared_transactions",
-        "max_wal_senders",
-        "max_worker_processes",
-    }
-)
+"""The longest wait for a replica to replay a restarted primary's values. Spilo does not report them."""
 
 
 def restart_order(view: PatroniCluster) -> tuple[Member, ...]:
@@ -42,6 +35,16 @@ def restart_order(view: PatroniCluster) -> tuple[Member, ...]:
     smaller = [member for member in pending if not member.is_leader and only_decreases(member)]
     others = [member for member in pending if member not in leaders and member not in smaller]
     return (*others, *leaders, *smaller)
+
+
+def has_replayed_decreases(member: Member) -> bool:
+    """True if the replica reports that its data permits each of its pending values."""
+    limits = member.tags.get(LIMITS_TAG)
+    if not isinstance(limits, Mapping):
+        return False
+    return all(
+        one.parameter in limits and not _less(one.new, str(limits[one.parameter])) for one in member.pending_changes
+    )
 
 
 def take_smaller_values_at(leader: Instance, since: datetime) -> datetime:
@@ -62,9 +65,7 @@ def only_decreases(member: Member) -> bool:
 
 def decreases(changes: tuple[PendingChange, ...]) -> tuple[PendingChange, ...]:
     """Return the decreases of hot standby parameters, which the primary must apply first."""
-    return tuple(
-        change for change in changes if change.parameter in HOT_STANDBY_PARAMETERS and _less(change.new, change.old)
-    )
+    return tuple(change for change in changes if change.parameter in LIMITS and _less(change.new, change.old))
 
 
 def _less(new: str, old: str) -> bool:

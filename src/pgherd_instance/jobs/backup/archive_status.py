@@ -70,7 +70,7 @@ from pgarchive.codec.key_variables import KEYS, key_digest
 from pgarchive.contents import Contents
 from pgarchive.ownership.notes import read_verdict
 from pgherd_instance.postgres import connection
-from pgherd_instance.system import progress_file, whole_files
+from pgherd_instance.system import progress_file, supervision, whole_files
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs import REQUEST_BACKUP, Request
 from pgjobs.queries import BackupArguments
@@ -281,6 +281,7 @@ def answer(request: Request) -> None:
         if request.id and request.arguments_as(BackupArguments).keep:
             whole_files.write_durably(VolumeLayout(data).kept_request, request.id)
         whole_files.write(VolumeLayout(data).backup_request, request.id or UNNAMED)
+        supervision.wake(connection.patroni_file())
 
 
 def _write(data: Path, facts: dict[str, Any]) -> None:

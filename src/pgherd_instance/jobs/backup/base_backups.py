@@ -64,6 +64,7 @@ from pgherd_instance.jobs.backup import archive_status, soundness
 from pgherd_instance.jobs.backup.backup_attempts import Delayed, attempt
 from pgherd_instance.jobs.copy import predecessor
 from pgherd_instance.postgres import connection, written_by
+from pgherd_instance.system import supervision
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs.values import format_time
 
@@ -177,6 +178,7 @@ def main(arguments: Sequence[str]) -> int:
         if options.next:
             note.truncate(0)
             note.write(str(int(next_check.timestamp())))
+        supervision.wake(connection.patroni_file())
         return status
 
 

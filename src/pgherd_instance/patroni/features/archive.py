@@ -11,8 +11,10 @@ The tags come from :mod:`pgherd_instance.jobs.backup.archive_status`, :mod:`pghe
 
 from __future__ import annotations
 
+import _thread
 import contextlib
 import os
+import signal
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -22,7 +24,8 @@ from pgherd_instance.config import archive_updates
 from pgherd_instance.jobs.backup import archive_status
 from pgherd_instance.jobs.copy import copy_progress
 from pgherd_instance.postgres import recovery_report
-from pgherd_instance.system.supervision import COPY_ENVIRONMENT, LOG_ENVIRONMENT, WAL_ENVIRONMENT
+from pgherd_instance.system.patching import Original
+from pgherd_instance.system.supervision import COPY_ENVIRONMENT, LOG_ENVIRONMENT, WAKE, WAL_ENVIRONMENT
 from pgherd_instance.system.volume import VolumeLayout
 from pgjobs.member_settings import MANIFEST, RETENTION, SECTION, unpacked
 
@@ -56,6 +59,13 @@ def archive_on_standbys(parameters: dict[str, Any], _section: Mapping[str, Any])
     archive_status.switched_off = bool(os.environ.get(WAL_ENVIRONMENT)) and parameters.get("archive_mode") == "off"
     if os.environ.get(WAL_ENVIRONMENT) and parameters.get("archive_mode") == "on":
         parameters["archive_mode"] = "always"
+
+
+def publish_when_woken(initialize: Original, ha: Any, *arguments: Any) -> None:
+    """Start a cycle at the supervisor's signal, so that the end of a backup does not wait for ``loop_wait``."""
+    initialize(ha, *arguments)
+    # The handler may interrupt the main thread while that holds the lock of the event which it must set.
+    signal.signal(WAKE, lambda *_: _thread.start_new_thread(ha.wakeup, ()))
 
 
 def tags(ha: Any) -> dict[str, Any]:

@@ -16,8 +16,16 @@ INTERVAL = 5.0
 """Least seconds between two writes. The sampler reads every ten."""
 
 
-def tags(_ha: Any) -> dict[str, Any]:
-    return {TAG: exchange.read_tag(_directory())} if files.is_enabled("SAMPLER") else {}
+def tags(ha: Any) -> dict[str, Any]:
+    return {TAG: exchange.read_tag(_directory(), _server_start(ha))} if files.is_enabled("SAMPLER") else {}
+
+
+def _server_start(ha: Any) -> float:
+    """Return the Unix time of the server's last start, at which it writes this file; 0 if it has never run."""
+    try:
+        return Path(ha.state_handler.data_dir, "postmaster.opts").stat().st_mtime
+    except OSError:
+        return 0.0
 
 
 class SharedConfiguration:

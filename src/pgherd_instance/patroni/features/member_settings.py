@@ -5,13 +5,16 @@ See :mod:`pgjobs.member_settings`.
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import time
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 from patroni import global_config
 
+from pgarchive.control_file import control_digest
 from pgherd_instance.config.access_rules import KEY, RuleSources
 from pgherd_instance.patroni.fixes import missed_settings
 from pgherd_instance.system.patching import Original, wrap
@@ -21,6 +24,8 @@ from pgjobs.member_settings import (
     ACCESS_RULES,
     CERTIFICATE_ROLES,
     KNOWS_TAG,
+    LIMITS,
+    LIMITS_TAG,
     LOADED_TAG,
     SECTION,
     SYNCHRONOUS_TIMEOUT,
@@ -80,6 +85,31 @@ class LoadedSettings:
 
 
 LOADED = LoadedSettings()
+
+
+class ReplayedLimits:
+    """Publishes the limits that a replica has replayed from its primary. A restart could not go below them."""
+
+    def __init__(self) -> None:
+        self._digest, self._values = "", dict[str, str]()
+
+    def note(self, ha: Any) -> None:
+        """Call this before a cycle. It runs ``pg_controldata`` only if the file has changed while a restart waits."""
+        server = ha.state_handler
+        if ha.is_leader() or not any(name in LIMITS for name in server.pending_restart_reason):
+            self._digest, self._values = "", {}
+            return
+        with contextlib.suppress(OSError):
+            if (digest := control_digest(Path(server.data_dir))) != self._digest:
+                control = server.controldata()
+                self._values = {name: control[key] for name, key in LIMITS.items() if key in control}
+                self._digest = digest
+
+    def tags(self, _ha: Any) -> dict[str, Any]:
+        return {LIMITS_TAG: self._values}
+
+
+REPLAYED = ReplayedLimits()
 
 
 def install() -> None:

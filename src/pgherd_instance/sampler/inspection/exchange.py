@@ -12,6 +12,7 @@ from pgherd_instance.system import whole_files
 from pgjobs.inspection import MAXIMUM_AGE, NO_REPORT, Inspection
 
 DESIRED_FILE, REPORT_FILE = "desired.json", "inspection.json"
+RESTARTED = "the server has restarted, and is inspected again within seconds"
 
 
 class Desired(NamedTuple):
@@ -38,10 +39,15 @@ def write_report(directory: Path, report: Inspection) -> None:
     whole_files.write(directory / REPORT_FILE, json.dumps(report._asdict()))
 
 
-def read_tag(directory: Path) -> dict[str, Any]:
-    """Return the tag. It has only the types of JSON, because Patroni compares it with the stored one."""
+def read_tag(directory: Path, server_start: float = 0.0) -> dict[str, Any]:
+    """Return the tag. It has only the types of JSON, because Patroni compares it with the stored one.
+
+    Differences from before the Unix time ``server_start`` are unknown, because a restart removes most of them.
+    """
     file = directory / REPORT_FILE
     with contextlib.suppress(OSError, ValueError):
-        if file.stat().st_mtime > time.time() - MAXIMUM_AGE:
-            return dict(json.loads(file.read_bytes()))
+        if (written := file.stat().st_mtime) > time.time() - MAXIMUM_AGE:
+            report = dict(json.loads(file.read_bytes()))
+            is_outdated = report.get("differences") and written < server_start
+            return report | {"differences": [], "unread": [RESTARTED]} if is_outdated else report
     return {"unread": list(NO_REPORT.unread)}

@@ -15,6 +15,7 @@ from patroni.utils import compare_values
 from pgherd_instance.sampler import settings
 from pgjobs import writer
 from pgjobs.inspection import READ_ONLY, StartObstacle
+from pgjobs.member_settings import LIMITS
 
 # A session sees the server's value unless it has its own, or the parameter is fixed when a session starts.
 QUERY = """
@@ -42,11 +43,6 @@ _UNASKED = {
 }  # fmt: skip
 """The prefixes of the parameters that a file's author adds to it."""
 _SYNONYMS = {("wal_level", "hot_standby"): "replica"}
-_INHERITED = (
-    "max_connections", "max_locks_per_transaction", "max_prepared_transactions", "max_wal_senders",
-    "max_worker_processes",
-)  # fmt: skip
-"""Limits that Patroni raises on a server in recovery, because it cannot replay WAL of a server with higher ones."""
 _AUTOMATIC = ("-1", "0")
 """Values with which the server may choose a size at its start, as for ``wal_buffers``."""
 
@@ -159,7 +155,7 @@ def _foreign(subject: str, line: Line, desired: str | None) -> str:
 
 def _is_raised(line: Line, desired: str) -> bool:
     are_numbers = line.value.isdecimal() and desired.isdecimal()
-    return line.name in _INHERITED and are_numbers and int(line.value) > int(desired)
+    return line.name in LIMITS and are_numbers and int(line.value) > int(desired)
 
 
 def _raised(subject: str) -> str:

@@ -108,7 +108,7 @@ def test_a_decrease_follows_the_rolling_update() -> None:
     assert members(REPLICA.but(**less), LEADER.but(**less))[0].startswith("restart PostgreSQL in acid-demo-1 ")
 
 
-def test_replicas_apply_a_decrease_a_minute_after_their_primary() -> None:
+def test_replicas_apply_a_decrease_once_they_have_replayed_it_or_after_a_minute() -> None:
     """Otherwise they would repeatedly start with the previous value."""
     replica = REPLICA.but(pending=LESS)
 
@@ -116,13 +116,15 @@ def test_replicas_apply_a_decrease_a_minute_after_their_primary() -> None:
         since = {"type": "Progressing", "status": "True", "lastTransitionTime": f"2026-03-02T{began}Z"}
         return members(primary, replica, status={"conditions": [since]})[0]
 
-    waits = "wait (acid-demo-1 restarts a minute after acid-demo-0, when it can apply the lower values)"
+    waits = "wait (acid-demo-1 restarts once it has replayed the lower values of acid-demo-0)"
     restarts = "restart PostgreSQL in acid-demo-1 (a parameter needs a restart: max_connections 200 → 100)"
     assert members(LEADER, replica) == [waits], "the start of the change is unknown"
     assert first_line("11:59:01", LEADER) == waits, "the primary may not have heard of the change"
     assert first_line("11:58:00", LEADER.but(postmaster="2026-03-02 11:59:01+00:00")) == waits
     assert first_line("11:58:00", LEADER.but(postmaster="2026-03-02 11:59:00+00:00")) == restarts
     assert first_line("11:59:00", LEADER) == restarts
+    assert members(LEADER, replica.but(tags={"replayed_limits": {"max_connections": "200"}})) == [waits]
+    assert members(LEADER, replica.but(tags={"replayed_limits": {"max_connections": "100"}}))[0] == restarts
     lost = {"PostgresClusterStatus": "Updating"}
     assert members(LEADER, replica, status=lost)[0] == restarts, "the API server drops conditions"
 

@@ -169,6 +169,21 @@ def test_a_standby_cluster_follows_the_archive(pods: Pods, folder: Path, source:
 
 
 @pytest.mark.long
+def test_the_end_of_a_requested_backup_starts_a_cycle_of_patroni(pods: Pods) -> None:
+    pod = pods.make("sleepy-0", MAJOR, **pods.archive("sleepy"))
+    pod.start()
+    wait("the first backup is reported", lambda: "backup" in pod.patroni().get("tags", {}).get("archive", {}), pod)
+    pod.configure({"ttl": 9000, "loop_wait": 3000})
+
+    def published() -> dict[str, str]:
+        return dict(pod.patroni("cluster")["members"][0]["tags"]["archive"])
+
+    for request in ("first", "second"):
+        pod.run(pod.sandbox.python, "-m", "pgherd_instance", "request-backup", request)
+        wait("the answer is in the store", lambda request=request: published().get("answered") == request, pod)
+
+
+@pytest.mark.long
 def test_the_first_backup_of_a_standby_cluster_is_restorable(pods: Pods) -> None:
     """Its source makes no checkpoint meanwhile, so the backup needs WAL from before the standby's first start."""
     origin = pods.make("quiet-0", MAJOR)
