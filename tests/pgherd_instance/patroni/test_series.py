@@ -55,6 +55,7 @@ def test_a_shared_method_names_all_its_patches(found: dict[str, dict[str, list[s
         "features/index_gate.py",
         "features/lost_commits.py",
         "features/diverged_commits.py",
+        "features/archive.py",
         "features/state_stamp.py",
     ]
 
