@@ -28,9 +28,35 @@ OPTIONS = dict(_options(get_command(app)))
 RESULTS = declared_results(app)
 
 
+def _each(reasons: dict[str, str]) -> set[str]:
+    return {command for commands in reasons.values() for command in commands.split(", ")}
+
+
+WITHOUT_RESULT = {
+    "standard output belongs to the program that it runs": "psql, migrate",
+    "it prints input for kubectl, Helm or an editor": "render, crd, schema, helm-values, config convert",
+    "it prints one secret, for $(...)": "password, login",
+    "it runs until it is stopped": "run, console",
+    "local status describes the outcome": "up, down, local reset",
+}
+WITHOUT_TIMEOUT = {
+    "it does the work itself, so a limit would abort the work instead of a wait": "recover, dump, load",
+    "it sends one signal, and waits for nothing": "cancel, terminate",
+    "it changes no cluster of an API server": "local reset",
+}
 FOR_FLEETS = (
     "get status plan history why advise wait set hibernate wake restart reload pause resume rotate backup upgrade"
 )
+
+
+def test_each_command_prints_a_result_or_has_a_reason() -> None:
+    assert OPTIONS.keys() - RESULTS.keys() == _each(WITHOUT_RESULT)
+    assert [command for command in RESULTS if "--output" not in OPTIONS[command]] == []
+
+
+def test_each_command_that_changes_something_has_a_timeout_or_a_reason() -> None:
+    changing = {command for command, options in OPTIONS.items() if {"--yes", "--dry-run", "--wait"} & options}
+    assert {command for command in changing if "--timeout" not in OPTIONS[command]} == _each(WITHOUT_TIMEOUT)
 
 
 @pytest.mark.parametrize("command", RESULTS)

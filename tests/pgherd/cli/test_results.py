@@ -58,10 +58,17 @@ EXAMPLES = {
     f"upgrade acid-shop --confirm {WAIT}": 124,
     f"upgrade acid-shop --to 19 --check {WAIT}": 124,
     f"restore acid-shop --back {WAIT}": 124,
+    "delete acid-shop --dry-run": 0,
+    f"delete acid-shop {WAIT}": 124,
     f"promote acid-shop {WAIT}": 124,
     f"demote acid-shop --follow acid-other {WAIT}": 124,
 }
 """The exit code of each command line."""
+NEED_MEMBERS = (
+    "slow advise failover rebuild move clone recover rehearse import export connect sessions logs cancel terminate "
+    "dump load masking backups"
+)
+"""tests/system/e2e/lifecycle/test_results.py checks these."""
 
 Call = Callable[[str], Awaitable[tuple[int, Any]]]
 
@@ -96,6 +103,10 @@ async def call(
         return code, valid_result(command_of(line), out)
 
     return run
+
+
+def test_each_result_has_an_example() -> None:
+    assert RESULTS.keys() - set(map(command_of, EXAMPLES)) == set(NEED_MEMBERS.split())
 
 
 @pytest.mark.parametrize("line", EXAMPLES, ids=lambda line: line.replace(f"{ROOT}/", ""))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import closing
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -58,9 +59,24 @@ def test_changes_and_their_traces(place: Platform) -> None:
     assert [one["name"] for one in result(place, "advise", "-A")] == [NAME]
 
 
+def test_sessions(place: Platform) -> None:
+    assert result(place, "connect", NAME)["port"] == 5432
+    assert result(place, "logs", NAME)
+    with closing(Cluster(place.api, NAME).connect()) as connection:
+        pid = connection.info.backend_pid
+        connection.pgconn.send_query(b"SELECT pg_sleep(600)")
+        assert pid in [
+            one["pid"] for member in result(place, "sessions", NAME)["members"] for one in member["sessions"]
+        ]
+        for command in ("cancel", "terminate"):
+            assert result(place, command, NAME, str(pid), "--yes")["pid"] == pid
+
+
 def test_copies_of_the_past(place: Platform, tmp_path: Path) -> None:
     done(place, "psql", NAME, "-c", "CREATE TABLE orders AS SELECT 1 AS id")
     assert result(place, "backup", NAME, "--yes")["phase"] == "Succeeded"
+    assert result(place, "backups", NAME)["backups"]
+    assert result(place, "restore", NAME, "--at", "latest", "--dry-run")["manifest"]["spec"]["clone"]
     assert result(place, "clone", NAME, "--writable", "--dry-run")["manifest"]["spec"]["clone"]
     clone = result(place, "clone", NAME, "--writable")
     assert (clone["isReady"], clone["temporaryClone"]["source"]) == (True, NAME)
@@ -69,6 +85,15 @@ def test_copies_of_the_past(place: Platform, tmp_path: Path) -> None:
     (script := tmp_path / "migration.sql").write_text("ALTER TABLE orders ADD note text;")
     rehearsal = result(place, "rehearse", NAME, "-d", "postgres", "--on", clone["name"], "-f", str(script))
     assert rehearsal["statements"]
+
+
+def test_local_files(place: Platform, tmp_path: Path) -> None:
+    done(place, "psql", NAME, "-c", "CREATE DATABASE one", "-c", "CREATE DATABASE other")
+    done(place, "psql", NAME, "-d", "one", "-c", "CREATE TABLE people AS SELECT 'Ann' AS name")
+    file = tmp_path / "one.sql"
+    assert result(place, "dump", NAME, "-d", "one", "-f", str(file))["size"] == file.stat().st_size
+    assert result(place, "load", NAME, "-d", "other", "-f", str(file), "--yes")["rows"] == 1
+    assert result(place, "masking", NAME, "-d", "one", code=1)["obstacles"]
 
 
 def test_a_check_lists_its_obstacles(place: Platform, monkeypatch: pytest.MonkeyPatch) -> None:
