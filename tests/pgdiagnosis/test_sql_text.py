@@ -67,3 +67,12 @@ def test_names_are_quoted(name: str, sql: str) -> None:
 def test_an_index_is_suggested_only_for_plain_comparisons(condition: str, columns: tuple[str, ...]) -> None:
     node = {"Node Type": "Seq Scan", "Schema": "s", "Relation Name": "t", "Plan Rows": 1, "Total Cost": 9}
     assert outline({"Plan": node | {"Alias": "t", "Filter": condition}}, 0).scans[0].columns == columns
+
+
+def test_a_parallel_scan_expects_the_rows_of_all_processes() -> None:
+    scan = {"Node Type": "Seq Scan", "Schema": "s", "Relation Name": "t", "Alias": "t", "Parallel Aware": True}
+    scan |= {"Plan Rows": 100, "Total Cost": 9, "Filter": "(t.a = 1)", "Parent Relationship": "Outer"}
+    gather = {"Node Type": "Gather", "Workers Planned": 2, "Plan Rows": 240, "Total Cost": 10, "Plans": [scan]}
+    plan = outline({"Plan": gather}, 0)
+    assert plan.scans[0].rows == gather["Plan Rows"]
+    assert plan.shape == ((0, ()), (1, ("a",)))

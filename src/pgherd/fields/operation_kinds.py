@@ -29,7 +29,7 @@ class OperationKind:
 
     description: str
     arguments: Mapping[str, str] = field(default_factory=dict)
-    """Name → meaning. The console asks for the first one."""
+    """Name → meaning."""
     required: tuple[str, ...] = ()
     """Arguments without which the operation fails."""
     preconditions: tuple[str, ...] = ()

@@ -8,11 +8,12 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta, tzinfo
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
-from pgherd.client.recovery.timestamps import read_time
+from pgherd.client.recovery.timestamps import RecoveryTime, read_time
 from pgherd.errors import PgherdError
 
 COOKIE = "pgherd-zone"
-_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|\+00:00)")
+_TIME = re.compile(r"(?<!=)(?<!--at )\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|\+00:00)")
+"""A timestamp, unless it is part of a command that the user is to copy."""
 _SHOWN = re.compile(r"(\d\d? [A-Za-z]{3})( \d{4})? (\d\d:.*)")
 YEARS = range(1971, 9000)
 """Earlier and later times could overflow when they are shifted or converted."""
@@ -78,6 +79,10 @@ class Clock:
         if timestamp.year not in YEARS:
             raise PgherdError(f"the time {text!r} is out of range. To fix: check its year")
         return timestamp
+
+    def read_target(self, text: str) -> RecoveryTime:
+        """Like :meth:`read`, but also accept "latest"."""
+        return "latest" if text.strip() == "latest" else self.read(text)
 
     def ago(self, timestamp: datetime) -> str:
         """``4 s ago``, ``12 min ago``, ``3 h ago``, ``5 days ago``."""

@@ -15,6 +15,7 @@ HARMLESS = {
     "cli/changes/plan_files.py:_lacks_namespace": "the dry run of the manifest then reports a missing namespace",
     "client/author.py": "it records the local user's name instead, and nothing depends on it",
     "client/views/preview.py:_children": "it lists the namespace instead, and reads other Secrets by name",
+    "client/credentials.py:readable_credentials": "it lists the cluster's namespace instead, or reports that refusal",
     "client/views/cluster_checks.py": "the result of the check says so",
     "client/cluster_pair.py:password_warnings": "its warning says that the passwords were not compared",
     "client/recovery/archive_pod.py": "it only cleans up",

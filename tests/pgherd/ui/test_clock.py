@@ -54,3 +54,10 @@ def test_each_form_that_a_page_shows_can_be_typed() -> None:
 def test_a_time_at_the_end_of_the_calendar_is_refused(text: str) -> None:
     with pytest.raises(PgherdError, match="out of range"):
         BERLIN.read(text)
+
+
+def test_a_time_in_a_command_stays_as_it_is() -> None:
+    for cure in ("kubectl annotate postgresql a reviewed=2026-12-01T10:00:07Z", "restore a --at 2026-12-01T10:00:07Z"):
+        assert (
+            BERLIN.localize(f"since 2026-12-01T10:00:07Z. To fix: {cure}") == f"since 01 Dec 11:00:07. To fix: {cure}"
+        )

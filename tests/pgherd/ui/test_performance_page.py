@@ -37,7 +37,7 @@ def render(seen: Report, split: str = "wait", question: Question | None = None, 
         clock=CLOCK,
         problem="",
         offers=Offers("default", {}),
-        session_link=lambda signal, pid, started: f"/{signal}/{pid}",
+        session_link=lambda member, signal, pid, started: f"/{signal}/{pid}",
     )
 
 
@@ -101,6 +101,16 @@ def test_the_page_of_a_statement_marks_what_changed_in_its_plan() -> None:
     assert "<ins>&lt;img" in page
     assert "<code>Seq Scan on items</code>" in page
     assert "<del>Index Scan using orders_idx on orders</del>" in page
+
+
+def test_the_evidence_of_a_past_statement_is_that_of_its_time() -> None:
+    work = lookup()
+    past = quiet(20, statements={"lookup": work}, causes=(replace(LOCKED, statement=work.text),))
+    seen = statement_report("lookup", [past, quiet(5000, statements={})], quiet(), 5000)
+    content = view(KEY, Performance("acid-a-0", seen), Question(), CLOCK)
+    content |= {"report": seen, "small": [], "member": "", "statement_key": "lookup"}
+    page = TEMPLATES.get_template("statement.html").render(content, clock=CLOCK, problem="")
+    assert '?at=1970-01-01T00%3A00%3A20%2B00%3A00">Evidence and fix' in page
 
 
 def test_a_killed_container_is_the_first_cause_for_three_minutes() -> None:

@@ -139,21 +139,6 @@ async def sources(session: ReadingSession, cluster: str) -> dict[str, str]:
     }
 
 
-async def last_lines(session: Session, pods: Mapping[str, str], tail: int) -> tuple[list[LogLine], dict[str, str]]:
-    """The merged last ``tail`` lines of the pods from :func:`sources`, and an error for each unreadable pod."""
-    silent: dict[str, str] = {}
-
-    async def read(pod: str) -> list[LogLine]:
-        lines = session.kube.logs(PODS.at(session.namespace, pod), LogOptions(pods[pod], tail=tail))
-        try:
-            return read_lines(pod, [line async for line in lines])
-        except PgherdError as error:
-            silent[pod] = str(error)
-            return []
-
-    return merge(await asyncio.gather(*map(read, pods))), silent
-
-
 async def stream(session: Session, pod: str, options: LogOptions) -> AsyncIterator[LogLine]:
     """Yield each line of one container as it arrives. Raises KubernetesError."""
     last = LogLine(pod, None, "", "")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
@@ -32,7 +32,7 @@ from pgherd.client.session import Session
 from pgherd.client.views.fixes import Circumstances, applicable, still_holding
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
-from pgherd.client.views.sessions import LongStatement, long_statements, sessions_of
+from pgherd.client.views.sessions import LongStatement, MemberSessions, long_statements, sessions_of
 from pgherd.client.views.stopped import no_server
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
@@ -44,6 +44,7 @@ from pgherd.kube.jobs import submit
 from pgherd.kube.resources import PODS
 from pgherd.observe.history import read_history
 from pgjobs import READ_SAMPLES, Request
+from pgjobs.log_records import PROGRAMS
 from pgjobs.queries import SamplesArguments
 
 PERIOD = 1800
@@ -79,6 +80,8 @@ class Performance:
     note: str = ""
     long_statements: Sequence[LongStatement] = ()
     """The statements that run now on any member that was asked. A past time has none."""
+    ended: Collection[int] = ()
+    """The PIDs in the report's locks whose sessions have ended since that sample."""
 
     @property
     def other_changes(self) -> list[Change]:
@@ -116,7 +119,16 @@ async def read_performance(session: Session, name: str, question: Question) -> P
     cluster = Circumstances(manifest["spec"], len(nodes), blocking)
     answer.causes = tuple(_addressed(applicable(cause, cluster), name, replica) for cause in answer.causes)
     others = [row.name for row in members.rows if row.name != member]
-    return Performance(member, answer, others, note, long_statements(name, clients))
+    return Performance(member, answer, others, note, long_statements(name, clients), _ended(answer, member, clients))
+
+
+def _ended(answer: Report, member: str, clients: Sequence[MemberSessions]) -> set[int]:
+    present = next((one.sessions for one in clients if one.member == member), None)
+    if present is None:
+        return set()
+    # The list leaves out the sessions of pgherd and the server's own processes.
+    sampled = (one.pid for one in answer.state.locks if one.role and not PROGRAMS.fullmatch(one.application))
+    return set(sampled) - {one.pid for one in present}
 
 
 async def read_incidents(session: Session, name: str) -> list[Incident]:

@@ -11,7 +11,7 @@ from pgherd.ui import fleet
 from pgherd.ui.page_request import Page, PageRequest
 
 SHOWN = 500
-LABELS = {"UNDECLARED-SUPERUSERS": "Undeclared superusers", "WAL-DISK": "WAL disk"}
+LABELS = {"UNDECLARED-SUPERUSERS": "Superusers", "WAL-DISK": "WAL disk"}
 
 
 async def audit(request: PageRequest) -> Page:

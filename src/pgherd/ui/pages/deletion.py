@@ -34,8 +34,10 @@ async def delete(request: PageRequest) -> Page:
             raise PgherdError(f"{key} was deleted and recreated since this page was opened. To fix: open it again")
         mistyped = str(form.get("name", "")).strip() != str(key)
         if not mistyped:
-            await delete_confirmed(request.kube, resource, confirmation)
-            return go_to("/", f"{key} is being deleted.")
+            unlisted = await delete_confirmed(request.kube, resource, confirmation)
+            return go_to(
+                "/", f"{key} is being deleted." + (unlisted and f" Recovery will not list it, because {unlisted}.")
+            )
     outlook = deletion_preview(ahead.planned.observed, ahead.config, datetime.now(UTC))
     content = {"key": key, "outlook": outlook, "confirmation": confirmation, "uid": resource["metadata"]["uid"]}
     content["refusal"] = refusal

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import time
-from collections.abc import AsyncIterator, Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import AsyncIterator, Mapping
+from contextlib import suppress
+from datetime import timedelta
+from urllib.parse import urlencode
 
-from pgherd.client.views.log_lines import LogLine, follow, last_lines, sources
+from pgherd.client.views.log_lines import LogLine, follow_cluster, sources
+from pgherd.client.views.log_search import LogFilter, LogSearch, search_logs
 from pgherd.client.views.overview import find
 from pgherd.ui.page_request import Page, PageRequest
 
-TAIL = 1000
-"""Lines initially read from each pod."""
 AT_FIRST = 300
 """Lines initially shown. Each costs a slow browser half a millisecond."""
 GATHER = 0.4
@@ -21,38 +21,21 @@ MOST = 2000
 """New lines that wait for a slow browser; older ones are left out."""
 BEAT = 15.0
 """Seconds without a line after which a comment keeps the stream open."""
-
-
-@dataclass(frozen=True)
-class Filter:
-    """A log filter. ``text`` ignores case, and ``source`` is a pod. Empty matches all.
-
-    ``level`` is warning, error or all. By default, routine lines are hidden unless ``text`` asks for them.
-    """
-
-    level: str = ""
-    text: str = ""
-    source: str = ""
-
-    def fits(self, line: LogLine) -> bool:
-        if not (self.level or self.text) and line.is_routine:
-            return False
-        bad_enough = self.level in ("", "all") or line.severity in ("error", self.level)
-        return bad_enough and self.text.lower() in f"{line.source} {line.text}".lower()
-
-    def of(self, lines: Iterable[LogLine]) -> list[LogLine]:
-        """The lines that fit."""
-        return [line for line in lines if self.fits(line)]
+FIELDS = ("source", "level", "role", "text")
 
 
 async def logs(request: PageRequest) -> Page:
-    """The last lines."""
+    """The last lines that fit, or those up to the time ``until``. Only the former are live."""
     await find(request.session, request.key.name)
-    log_filter, pods = _filter(request), await sources(request.session, request.key.name)
-    lines, silent = await last_lines(request.session, _chosen(log_filter, pods), TAIL)
-    shown = log_filter.of(lines)[-AT_FIRST:]
-    content = {"key": request.key, "lines": shown, "silent": silent, "sources": pods, "filter": log_filter}
-    return Page("logs.html", {**content, "all": len(lines)}, request.key, live=True)
+    only, pods = _filter(request), await sources(request.session, request.key.name)
+    found, asked = await _search(request, pods, only), {name: request.query(name) for name in FIELDS}
+    older = ""
+    if found.has_earlier and (first := found.lines[0].time):
+        # Lines can share their time, so the first one is repeated, unless that would show the same page again.
+        until = first - timedelta(microseconds=first == only.until)
+        older = urlencode({**asked, "until": until.isoformat()})
+    content = {"key": request.key, "found": found, "sources": pods, "asked": asked, "until": only.until, "older": older}
+    return Page("logs.html", {**content, "offers": await request.offers()}, request.key, live=only.until is None)
 
 
 async def new_lines(request: PageRequest) -> AsyncIterator[tuple[str, list[LogLine]]]:
@@ -60,47 +43,47 @@ async def new_lines(request: PageRequest) -> AsyncIterator[tuple[str, list[LogLi
 
     So a page that was away for a while misses nothing.
     """
-    log_filter = _filter(request)
-    chosen = _chosen(log_filter, await sources(request.session, request.key.name))
-    begin = asyncio.Event()
+    only, pods = _filter(request), await sources(request.session, request.key.name)
+    arrived = asyncio.Event()
     gathered: list[LogLine] = []
 
     async def gather() -> None:
-        async for line in follow(request.session, chosen):
-            gathered.append(line)
-            del gathered[:-MOST]
-            begin.set()
+        async for line in follow_cluster(request.session, request.key.name, request.query("source")):
+            if only.fits(line):
+                gathered.append(line)
+                del gathered[:-MOST]
+                arrived.set()
 
     reading = asyncio.create_task(gather())
     try:
-        lines, _ = await last_lines(request.session, chosen, TAIL)
-        yield "innerHTML", log_filter.of(lines)[-AT_FIRST:]
-        shown, sent = set(lines), time.monotonic()
-        gathered[:] = [line for line in gathered if line not in shown]
-        while not reading.done() or gathered:
-            await _either(begin, reading)
+        lines = list((await _search(request, pods, only)).lines)
+        yield "innerHTML", lines
+        gathered[:] = [line for line in gathered if line not in lines]
+        while not reading.done():
+            with suppress(TimeoutError):
+                async with asyncio.timeout(BEAT):
+                    await arrived.wait()
             await asyncio.sleep(GATHER)
-            begin.clear()
-            fresh, gathered[:] = log_filter.of(gathered), []
-            if fresh or time.monotonic() > sent + BEAT:
-                yield "beforeend", fresh
-                sent = time.monotonic()
+            arrived.clear()
+            fresh, gathered[:] = list(gathered), []
+            yield "beforeend", fresh
     finally:
         reading.cancel()
         await asyncio.gather(reading, return_exceptions=True)
 
 
-async def _either(event: asyncio.Event, task: asyncio.Task[None]) -> None:
-    waiting = asyncio.create_task(event.wait())
-    try:
-        await asyncio.wait({waiting, task}, timeout=BEAT, return_when=asyncio.FIRST_COMPLETED)
-    finally:  # also when the page was closed meanwhile
-        waiting.cancel()
+def _filter(request: PageRequest) -> LogFilter:
+    """Routine lines are hidden, unless the level ``all`` or a text asks for them."""
+    level, text, until = map(request.query, ("level", "text", "until"))
+    return LogFilter(
+        until=request.clock.read(until) if until else None,
+        role=request.query("role").strip(),
+        severity=level if level in ("warning", "error") else "",
+        text=text,
+        with_routine=level == "all" or bool(text),
+    )
 
 
-def _filter(request: PageRequest) -> Filter:
-    return Filter(request.query("level"), request.query("text"), request.query("source"))
-
-
-def _chosen(log_filter: Filter, pods: Mapping[str, str]) -> dict[str, str]:
-    return {pod: container for pod, container in pods.items() if log_filter.source in ("", pod)}
+async def _search(request: PageRequest, pods: Mapping[str, str], only: LogFilter) -> LogSearch:
+    chosen = {pod: container for pod, container in pods.items() if request.query("source") in ("", pod)}
+    return await search_logs(request.session, chosen, only, AT_FIRST)

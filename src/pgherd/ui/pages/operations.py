@@ -27,7 +27,7 @@ from pgherd.ui.forecast_view import forecast_view
 from pgherd.ui.page_request import Page, PageRequest, address, go_to
 
 ACTIONS = {action.lower(): action for action, kind in KINDS.items() if kind.button}
-"""The operations whose pages need no more than their first argument, by address."""
+"""The operations whose pages need at most a member or a role, by address."""
 TITLES = {"Restore": "Restore in place", "Revert": "Roll back", "Confirm": "Delete the previous data"}
 
 
@@ -67,6 +67,7 @@ async def propose(request: PageRequest, proposal: Proposal, scenario: Scenario |
 async def propose_operation(request: PageRequest, action: str, proposal: Proposal) -> Page:
     """Show the forecast of an operation with the arguments ``proposal.sent``."""
     manifest = await requests.operation_manifest(request.session, request.key.name, action, proposal.sent)
+    manifest["metadata"]["name"] = f"{request.key.name}-{action.lower()}-…"  # the request will complete it
     scenario = Scenario(operation=requests.as_operation(manifest))
     return await propose(request, proposal, scenario, manifest["spec"]["manifestUid"])
 
@@ -76,7 +77,7 @@ async def operation(request: PageRequest) -> Page:
     word, name = request.http.path_params["action"], request.key.name
     kind = KINDS[action := _action(word, ACTIONS)]
     await find(request.session, name)
-    argument = next(iter(kind.arguments), "")
+    argument = next((one for one in ("to", "member", "role") if one in kind.arguments), "")
     value, choices = request.query(argument), []
     if argument in ("to", "member"):
         # The primary cannot be a switchover's target, or be rebuilt.

@@ -13,6 +13,7 @@ from pgherd.client.operations.sessions import Signal, find_target, send
 from pgherd.client.views.care import read_care
 from pgherd.client.views.figures import read_statement
 from pgherd.client.views.performance import PERIOD, Performance, Question, read_performance
+from pgherd.client.views.sessions import read_sessions
 from pgherd.errors import NotFound, PgherdError
 from pgherd.facts.key import Key
 from pgherd.ui import small_charts
@@ -33,7 +34,7 @@ async def performance(request: PageRequest) -> Page:
     seen = await read_performance(request.session, request.key.name, question)
     content = view(request.key, seen, question, request.clock, _split(request))
     content |= {"problem": problem, "offers": await request.offers()}
-    content["session_link"] = partial(_session_link, request, seen.member)
+    content["session_link"] = partial(_session_link, request)
     return Page("performance.html", content, request.key, live=question.at is None)
 
 
@@ -98,6 +99,17 @@ async def advice(request: PageRequest) -> Page:
     return Page("advice.html", {"key": request.key, "care": care}, request.key)
 
 
+@unless_stopped("Performance")
+async def sessions(request: PageRequest) -> Page:
+    """List the sessions that exist now. The other pages show samples, which are some seconds old."""
+    content: dict[str, Any] = {
+        "key": request.key,
+        "members": (await read_sessions(request.session, request.key.name)).members,
+    }
+    content |= {"offers": await request.offers(), "session_link": partial(_session_link, request)}
+    return Page("sessions.html", content, request.key, live=True)
+
+
 async def session(request: PageRequest) -> Page:
     """Show a session (GET), or signal it (POST)."""
     pid, word = request.query("pid"), request.query("signal")
@@ -108,12 +120,14 @@ async def session(request: PageRequest) -> Page:
     if request.query("started") != str(target.session.started):
         raise NotFound(f"session {pid} on {target.member} has ended", code=404)
     if request.http.method == "POST":
-        await send(request.session, target, signal)
-        return go_to(address(request.key, "/performance"))
+        sent = await send(request.session, target, signal)
+        done = f"Session {pid}: {'the statement was cancelled' if signal is Signal.CANCEL else 'it was terminated'}."
+        gap = sent.not_recorded and f" The log does not name you: {sent.not_recorded}"
+        return go_to(address(request.key, "/performance/sessions"), done + gap)
     content = {"key": request.key, "target": target, "signal": signal, "offers": await request.offers()}
     return Page("session.html", content, request.key)
 
 
-def _session_link(request: PageRequest, member: str, signal: str, pid: int, started: int) -> str:
-    query = urlencode({"signal": signal, "member": member, "pid": pid, "started": started})
+def _session_link(request: PageRequest, member: str, signal: str, pid: int, started: float) -> str:
+    query = urlencode({"signal": signal, "member": member, "pid": pid, "started": int(started)})
     return address(request.key, f"/performance/session?{query}")

@@ -6,7 +6,7 @@ import asyncio
 import re
 from collections.abc import Hashable, Mapping, Sequence
 from datetime import datetime, timedelta
-from typing import Any, Final
+from typing import Any
 from urllib.parse import urlencode
 
 from pgherd.api.manifest.names import name_of_copy
@@ -45,7 +45,7 @@ from pgherd.ui.pages.operations import TITLES, Proposal, propose_operation
 from pgherd.ui.timeline import NOTHING, gaps, timeline
 
 SHOWN = 200
-LATEST: Final = "latest"
+LATEST = "latest"
 SHIFT = re.compile(r"-?\d{1,5}")
 
 
@@ -175,7 +175,7 @@ async def restore(request: PageRequest) -> Page:
     form = await request.http.form()
     text, name = str(form.get("at", "")).strip(), str(form.get("as", "")).strip()
     try:
-        timestamp: RecoveryTime = LATEST if text == LATEST else request.clock.read(text)
+        timestamp = request.clock.read_target(text)
     except PgherdError:
         return go_to(address(request.key, f"/recovery?{urlencode({'at': text or 'none', 'as': name})}"))
     if form.get("how") == "in place":
@@ -226,4 +226,4 @@ async def all_recoveries(request: PageRequest) -> Page:
     fitting = fleet.search(rows, request.query("q"), key=lambda row: (row.recovery.rank, row.namespace, row.name))
     safe = sum(row.recovery.rank == fleet.SAFE for row in rows)
     content = {"all": rows, "shown": fitting[:SHOWN], "found": fitting, "safe": safe, "query": request.query("q")}
-    return Page("recoveries.html", content, live=True)
+    return Page("recoveries.html", {**content, "home": await request.home()}, live=True)
