@@ -20,7 +20,7 @@ from pgarchive.names import BackupName
 from pgarchive.restore import restore
 from pgarchive.sentinel import Backup
 from pgarchive.store import clients, open_store
-from pgarchive.store.remote import PROBE
+from pgarchive.store.interface import PROBE
 from pgarchive.survey import survey_backups
 from tests.pgarchive.databases import Database, place, source
 from tests.support.stores.scripted_store import (

@@ -18,6 +18,7 @@ from pgarchive.errors import ArchiveError
 from pgarchive.names import BACKUP_DIRECTORY, WAL_DIRECTORY
 from pgarchive.ownership import description, heartbeat, record
 from pgarchive.store import Store
+from pgarchive.store.interface import PROBE
 
 DIRECTORIES = (
     BACKUP_DIRECTORY, WAL_DIRECTORY, tails.DIRECTORY, switches.DIRECTORY, unrecorded.ABSENCES, writers.DIRECTORY,
@@ -77,6 +78,7 @@ def erase(root: Store, versions: Sequence[Store]) -> int:
     for store in versions:
         for directory in DIRECTORIES:
             count += _delete(store, (stored.name for stored in store.tree(directory)))
+        store.delete([PROBE])  # no listing shows it
     last = (description.OBJECT, record.RECORD)
     names = [stored.name for stored in root.tree(record.DIRECTORY)]
     count += _delete(root, (name for name in names if name not in last))

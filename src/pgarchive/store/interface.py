@@ -19,6 +19,8 @@ from typing import Protocol
 
 CHUNK = 1 << 20
 """Read size in bytes. Smaller reads cost up to 50% more CPU time."""
+PROBE = ".pgarchive-create"
+"""An empty object that tests whether the store supports conditional writes."""
 PATIENCE = 300.0
 """Seconds without progress for which a backup or restore retries an unavailable store."""
 SHORT_PATIENCE = 20.0

@@ -28,7 +28,7 @@ from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Unavailable
 from pgarchive.location import Location
 from pgarchive.store.clients import Clients
 from pgarchive.store.errors import NotSupported, Transient, UploadGone, WrongRegion, meaning
-from pgarchive.store.interface import CHUNK, PATIENCE, Listing, StoredObject
+from pgarchive.store.interface import CHUNK, PATIENCE, PROBE, Listing, StoredObject
 from pgarchive.store.retry import Backoff
 from pgarchive.system.memory import CONTAINER
 
@@ -46,8 +46,6 @@ DELETED_AT_ONCE = 1_000
 """S3's limit on objects per delete request."""
 MAX_CLOCK_SKEW = timedelta(minutes=15)
 """Maximum clock skew. S3 rejects requests beyond it."""
-PROBE = ".pgarchive-create"
-"""An empty object that tests whether the store supports conditional writes."""
 SHORT_LIVED = ("wal_tails/", "owner/", "holds/")
 """Directories whose objects are deleted or replaced within hours."""
 

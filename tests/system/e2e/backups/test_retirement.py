@@ -96,7 +96,7 @@ def test_a_kept_backup_of_a_replica_outlives_a_retention_that_changes_while_the_
     cluster.change(backup={"retain": 9, "copy": {**copy, "retain": 90}})
     for directory, days in (("env", "9"), ("env-copy", "90")):
         for uid in pods.values():
-            file = place.home / "pods" / uid[:8] / "run/etc/wal-e.d" / directory / "BACKUP_NUM_TO_RETAIN"
+            file = place.home / "pods" / uid[:8] / "postgres/run/etc/wal-e.d" / directory / "BACKUP_NUM_TO_RETAIN"
             eventually(lambda file=file, days=days: file.read_text() == days, f"{file} has {days}")
     cluster.wait_settled()
     assert cluster.uids() == pods
