@@ -130,7 +130,7 @@ def test_values_that_the_text_form_cannot_express(config: OperatorConfiguration,
 def test_warnings() -> None:
     given = {
         "enable_load_balancer": "true",
-        "ready_wait_interval": "3s",
+        "ready_wait_interval": "7s",
         "scalyr_image": "x",
         "enable_ebs_gp3_migration": "true",
         "maintenance_windows": "01:00-02:00,Fri:23:00-01:00",

@@ -98,11 +98,7 @@ def test_each_release_keeps_its_defaults(tmp_path: Path, capsys: pytest.CaptureF
     assert config["kubernetes_use_configmaps"] is version.startswith("2.")
     for group, defaults in chart_defaults(version).items():
         defaults.pop("enable_ebs_gp3_migration", None)
-        written = config[SECTIONS[group]] if SECTIONS[group] else config
-        for unread in ("repair_period", "ready_wait_interval", "ready_wait_timeout"):
-            defaults.pop(unread, None)
-            assert unread not in written, "validate would warn about an option that the user never wrote"
-        assert defaults.items() <= written.items()
+        assert defaults.items() <= (config[SECTIONS[group]] if SECTIONS[group] else config).items()
     assert config["aws_or_gcp"].get("additional_secret_mount_path") == (
         "/meta/credentials" if version < "1.13" else None
     )

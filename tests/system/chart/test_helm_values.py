@@ -271,7 +271,7 @@ def test_the_operator_is_configured_as_before(helm: Helm, tmp_path: Path, name: 
     ours = parse_configmap(written["data"]) if flat else parse_operator_configuration(written)
     theirs = as_the_reference(OLD_VALUES[name], flat=flat)
     differing = {path for path in all_options() if value_of(ours, path) != value_of(theirs, path)}
-    assert differing <= NAMED | {"timeouts.ready_wait_interval"}, "neither operator reads that option"
+    assert differing <= NAMED
     unwritten = [str(fault) for fault in option_warnings(ours) if fault.path.startswith(("timeouts.", "debug."))]
     assert unwritten == [], "the user has written none of these"
     assert value_of(ours, "kubernetes.pod_priority_class_name") == (f"{release}-pod" if flat else "")

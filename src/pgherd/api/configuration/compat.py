@@ -178,7 +178,10 @@ def _pairs(value: Mapping[str, Any]) -> str | None:
 
 
 def _is_filled_in(config: OperatorConfiguration, option: Option) -> bool:
-    """True if the value may be the API server's, which fills in the defaults of a section that is present."""
+    """True if the value may be the Zalando chart's, or the API server's, which fills in a section that is present."""
+    # This is the only option without effect whose default differs between that chart and the schema.
+    if option.path == "timeouts.ready_wait_interval" and config.timeouts.ready_wait_interval.total_seconds() == 3:
+        return True
     return option.defaults.schema_default is not None and value_of(config, option.path) == value_of(
         _with_sections(), option.path
     )

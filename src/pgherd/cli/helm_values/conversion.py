@@ -1,8 +1,8 @@
 """``pgherd helm-values``: converts values of the Zalando operator's Helm chart to equivalent pgherd values.
 
 Invariant: with the result, the desired state of every cluster stays the same. So every option that the Zalando chart
-sets is written out, including the defaults of its release, unless neither operator reads it. Defaults of pgherd's chart
-are reset to ``null`` where the Zalando chart sets nothing. Values without a counterpart are always reported.
+sets is written out, including the defaults of its release. Defaults of pgherd's chart are reset to ``null`` where the
+Zalando chart sets nothing. Values without a counterpart are always reported.
 
 An option comes from the first of these that has it: the file, the installation or else the chart's defaults, and the
 defaults of the operator's release. Notes never show the value of an option, which can be a credential.
@@ -18,7 +18,6 @@ from typing import Any, Literal
 from pydantic import SecretStr
 
 from pgherd.api.configuration.configmap import base_type, decode
-from pgherd.api.configuration.option import State
 from pgherd.api.configuration.options import Option, all_options
 from pgherd.api.configuration.removed import REMOVED_OPTIONS, is_former_default
 from pgherd.cli import output
@@ -151,7 +150,6 @@ def _configuration(
 ) -> Values:
     given = dict(_options_of_file(old, notes))
     options = _of_chart(old, given)
-    of_chart = {path: value for path, value in options.items() if path not in given}
     if installation is not None:
         options = _of_installation(installation, given, {**release.defaults, **options}, notes)
     for path, default in release.defaults.items():
@@ -159,10 +157,7 @@ def _configuration(
         if value is None or (value == "" and all_options()[path].defaults.fallback):
             options[path] = default
     config: Values = {}
-    for path, option in all_options().items():
-        # Neither operator reads such an option, and validate would blame the user for the chart's default.
-        if option.defaults.state is State.NO_EFFECT and options.get(path) == of_chart.get(path):
-            options.pop(path, None)
+    for path in all_options():
         if options.get(path) is not None or path in CHART_SETS:
             _set(config, path, options.get(path))
     return config
