@@ -43,15 +43,16 @@ def test_changes_and_their_traces(place: Platform) -> None:
     switch = result(place, "switchover", NAME, "--yes")
     assert datetime.fromisoformat(switch["startedAt"]) <= datetime.fromisoformat(switch["finishedAt"])
     assert [one["phase"] for one in result(place, "reload", "-A", "--yes")] == ["Succeeded"]
-    refused = result(place, "rebuild", NAME, "1", "--yes", code=1)
+    roles = {one["role"]: one["name"] for one in result(place, "status", NAME)["members"]}
+    refused = result(place, "rebuild", NAME, roles["leader"], "--yes", code=1)
     assert (refused["phase"], bool(refused["message"])) == ("Failed", True)
-    assert result(place, "failover", NAME, "--to", "0", "--dry-run", code=1)["dryRun"]
+    assert result(place, "failover", NAME, "--to", roles["replica"], "--dry-run", code=1)["dryRun"]
     assert result(place, "move", NAME, "--dry-run")["action"] == "Move"
 
     status = result(place, "status", NAME)
     version = status["version"]
     assert str(version["major"] * 10000 + version["minor"]) == Cluster(place.api, NAME).ask("SHOW server_version_num")
-    assert [(one["role"], bool(one["image"])) for one in status["members"]] == [("replica", True), ("leader", True)]
+    assert [bool(one["image"]) for one in status["members"]] == [True, True]
     assert switch["operation"] in [one["name"] for one in status["operations"]]
     assert result(place, "history", NAME)["entries"]
     assert result(place, "why", NAME)["entries"]
@@ -97,9 +98,10 @@ def test_local_files(place: Platform, tmp_path: Path) -> None:
 
 
 def test_a_check_lists_its_obstacles(place: Platform, monkeypatch: pytest.MonkeyPatch) -> None:
-    with running_server(18, {"listen_addresses": place.own_address, "wal_level": "replica"}) as server:
+    with running_server(18, {"listen_addresses": place.own_address}) as server:
         monkeypatch.setenv("PGPASSWORD", server.address().password.reveal())
         url = f"postgresql://postgres@{server.host}:{server.port}/postgres"
         for name in (NAME, "acid-new"):
-            assert "wal_level" in " ".join(result(place, "import", name, "--from", url, "--check", code=1)["obstacles"])
+            (obstacle,) = result(place, "import", name, "--from", url, "--check", code=1)["obstacles"]
+            assert "has no database to move" in obstacle
     assert result(place, "export", NAME, code=1)["stage"] is None
