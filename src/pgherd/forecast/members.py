@@ -16,6 +16,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member, MemberRole, MemberStatus, PatroniCluster, PendingChange
 from pgherd.facts.minor_versions import data_writer
 from pgherd.facts.patroni_state import StateKey, StateObject
+from pgherd.facts.reports.member_settings import members_loading
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast import databases
 from pgherd.forecast.objects import by_others
@@ -24,6 +25,7 @@ from pgherd.plan.leadership.candidates import is_synchronous, maximum_lag
 from pgherd.plan.members.new_standby import lacks_standby, may_be_chosen
 from pgherd.plan.members.restart_order import decreases
 from pgjobs import wal_volume
+from pgjobs.member_settings import LOADED_TAG, settings_digest
 
 PRIMARY, REPLICA = "master", "replica"
 
@@ -104,7 +106,16 @@ def consumers_reconnect(world: World) -> None:
 
 
 def members_load_configuration(world: World) -> None:
-    """Make each Patroni report the restart that a configuration change requires."""
+    """Make each Patroni report that it has loaded a configuration change, and the restart that this requires."""
+    if loading := members_loading(world.observed.instances, world.observed.dynamic):
+        tag = {LOADED_TAG: settings_digest(world.observed.dynamic)}
+        world.change_instances(
+            lambda one: (
+                replace(one, member=replace(one.member, tags={**one.member.tags, **tag}))
+                if one.name in loading and one.member is not None
+                else one
+            )
+        )
     if unreported := world.unreported:
         world.unreported = {}
         world.change_instances(

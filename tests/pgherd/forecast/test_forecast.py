@@ -23,8 +23,9 @@ from pgherd.plan.comparison.template import template_of
 from pgherd.plan.databases.rotation_steps import DrawLogin
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import ForgetState, Impact, SetSuperuserPassword, Step, Wait
+from pgjobs.member_settings import settings_digest
 from tests.pgherd.forecast.changes import LARGE, SMALL, version
-from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, SYNC, One, make_cluster
+from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, SYNC, One, make_cluster, plan
 from tests.support.kube.operation_objects import operation
 
 ZERO, ONE, TWO = "acid-demo-0", "acid-demo-1", "acid-demo-2"
@@ -78,6 +79,18 @@ def test_the_leader_switches_over_before_it_is_removed() -> None:
         "2 apply StatefulSet/acid-demo",
         "3 apply StatefulSet/acid-demo",
     ]
+
+
+def test_the_primary_does_not_restart_before_a_replica_that_has_yet_to_load_the_change() -> None:
+    digest = settings_digest(make_cluster([LEADER, REPLICA]).observed.dynamic)
+    leader = LEADER.but(tags={"loaded": digest}, pending=(("max_connections", "100", "150"),))
+    late = REPLICA.but(tags={"loaded": "earlier"})
+    waiting = plan([leader, late])
+    assert [step.reason for step in waiting.steps] == ["waiting for acid-demo-1 to load the new configuration"]
+    change = {"was": {}, "spec": {"postgresql": {"version": "18", "parameters": {"max_connections": "150"}}}}
+    reporting = [one.but(tags={"loaded": digest}) for one in (LEADER, REPLICA)]
+    assert steps(reporting, **change) == steps([LEADER, REPLICA], **change)
+    assert "restart PostgreSQL in acid-demo-0" in steps(reporting, **change)[-1]
 
 
 def test_a_parameter_restarts_replicas_first_where_it_has_to() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -39,6 +39,16 @@ def has_loaded(instance: Instance, dynamic: Configuration) -> bool | None:
     """True if the member works with this configuration, or knows that it needs a restart. None if it does not say."""
     said = instance.member.tags.get(LOADED_TAG) if instance.member is not None else None
     return None if said is None else bool(said == settings_digest(dynamic))
+
+
+def members_loading(instances: Iterable[Instance], dynamic: Configuration) -> list[str]:
+    """Name the healthy members that report an earlier configuration. Their pending restarts are not known yet."""
+    members = (one for one in instances if dynamic and one.is_healthy and not one.is_unresponsive)
+    return [one.name for one in members if has_loaded(one, dynamic) is False]
+
+
+def describe_loading(members: Sequence[str]) -> str:
+    return f"waiting for {', '.join(members) or 'the members'} to load the new configuration"
 
 
 def has_earlier_image(instance: Instance) -> bool:

@@ -17,6 +17,7 @@ from pgherd.desired.replicas import replica_count
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import Member
 from pgherd.facts.objects.merge_patch import merged
+from pgherd.facts.reports.member_settings import describe_loading, members_loading
 from pgherd.facts.reports.read_only import is_read_only_mode
 from pgherd.plan.cluster import Cluster
 from pgherd.plan.comparison.managed_keys import dropped_keys
@@ -67,7 +68,14 @@ def _stops_writes(cluster: Cluster, dynamic: Mapping[str, Any], patch: Mapping[s
 
 
 def plan_restarts(cluster: Cluster, pending: Sequence[Member], outdated: Mapping[str, str]) -> Iterator[Step | Blocked]:
-    """Restart the next of the ``pending`` members. Those with ``outdated`` pods are left to the rolling update."""
+    """Restart the next of the ``pending`` members. Those with ``outdated`` pods are left to the rolling update.
+
+    The order is known only when all members have loaded the change. The primary, which gets it first, must not restart
+    with a higher limit before its replicas.
+    """
+    if loading := members_loading(cluster.observed.instances, cluster.observed.dynamic):
+        yield Wait(reason=describe_loading(loading), seconds=RECHECK)
+        return
     for member in pending:
         instance = next((instance for instance in cluster.observed.instances if instance.name == member.name), None)
         if instance is None or instance.terminating or instance.name in outdated:

@@ -25,6 +25,7 @@ from pgherd.facts.objects.postgresql import DATA_VOLUMES, ROLLED_OUT
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.reports.data_volume import data_volume
 from pgherd.facts.reports.jobs import switches_data
+from pgherd.facts.reports.member_settings import describe_loading
 from pgherd.facts.reports.read_only import defaults_to_read_only
 from pgherd.facts.unknown import Unknown
 from pgherd.fields.audit import audit_in
@@ -48,7 +49,7 @@ from pgherd.plan.status.data_loss import GONE, data_volumes, describe_loss, desc
 from pgherd.plan.status.evidence import proved
 from pgherd.plan.status.facts import NOT_CREATED, StatusFacts
 from pgherd.plan.status.failures import member_failures, pod_failures
-from pgherd.plan.status.health import Conditions, describe_loading, reconciling, rolled_out, stalled
+from pgherd.plan.status.health import Conditions, reconciling, rolled_out, stalled
 from pgherd.plan.status.in_sync import in_sync_conditions
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.status.last_change import LAST_CHANGE, last_change, with_edited_fields

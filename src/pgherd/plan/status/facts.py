@@ -11,7 +11,7 @@ from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.facts.objects.postgresql import ROLLED_OUT
 from pgherd.facts.observed import Observed
-from pgherd.facts.reports.member_settings import has_loaded
+from pgherd.facts.reports.member_settings import members_loading
 from pgherd.facts.verdicts import Verdicts
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Step
@@ -86,9 +86,7 @@ class StatusFacts:
     @property
     def loading(self) -> list[str]:
         """The healthy members that report an earlier configuration than Patroni has stored."""
-        dynamic = self.observed.dynamic
-        members = (one for one in self.observed.instances if dynamic and one.is_healthy and not one.is_unresponsive)
-        return [one.name for one in members if has_loaded(one, dynamic) is False]
+        return members_loading(self.observed.instances, self.observed.dynamic)
 
     @property
     def was_ready(self) -> bool:

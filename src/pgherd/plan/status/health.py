@@ -8,7 +8,7 @@ generation of the manifest, so a correction is not judged by the failure that it
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from itertools import pairwise
@@ -18,7 +18,7 @@ import msgspec
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.conditions.details import Details, details_of
 from pgherd.facts.instances import Instance
-from pgherd.facts.reports.member_settings import has_loaded
+from pgherd.facts.reports.member_settings import describe_loading, has_loaded
 from pgherd.facts.verdicts import Outcome, Scope
 from pgherd.plan.plan import NEW_TEMPLATE, Blocked, DerivedCondition, describe_blocked
 from pgherd.plan.status.facts import StatusFacts
@@ -114,10 +114,6 @@ def rolled_out(
     return replace(
         verdict, details=msgspec.structs.replace(verdict.details, loading=tuple(loading), loading_until=until)
     )
-
-
-def describe_loading(members: Sequence[str]) -> str:
-    return f"waiting for {', '.join(members) or 'the members'} to load the new configuration"
 
 
 def _loading_until(facts: StatusFacts, now: datetime) -> str:
