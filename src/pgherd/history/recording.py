@@ -31,6 +31,7 @@ TAKEN_OVER_WITHIN = timedelta(minutes=10)
 """Time within which a crashed operator is replaced. An identical step planned later counts as a new one."""
 LATE = timedelta(minutes=2)
 """Patroni and the members report the effects of a change by then: a few of Patroni's loops."""
+CONTINUED = "it continues an earlier edit"
 LONGEST = 200
 """Maximum steps per entry. A cluster that never converges continues in a new entry with the same causes."""
 
@@ -56,6 +57,7 @@ def begin(ledger: Ledger, plan: Plan, causes: tuple[Cause, ...], times: Times) -
     if entry is None and not causes and not steps:
         return ledger  # the pass only updates the status of an operation
     if entry is not None and causes:
+        causes = (*causes, *_unfinished_edits(entry))
         ledger = _replace_last(ledger, _end(entry, times, undone=planned))
         entry = None
     elif entry is not None and len(entry.steps) > LONGEST:
@@ -76,6 +78,17 @@ def begin(ledger: Ledger, plan: Plan, causes: tuple[Cause, ...], times: Times) -
     known = {step.identity for step in previous if not step.ended}
     new = tuple(step for step in steps if step.identity not in known)
     return _replace_last(ledger, msgspec.structs.replace(entry, steps=previous + new))
+
+
+def _unfinished_edits(entry: Entry) -> list[Cause]:
+    """Return the edits of an interrupted entry whose disturbing steps are still to come, in the next entry.
+
+    Their changed fields stay with the first entry, so that each is listed once.
+    """
+    if not Counter(entry.forecast or ()) - Counter(step.what for step in entry.steps if step.noticeable):
+        return []
+    edits = [cause for cause in entry.causes if cause.origin is Origin.MANIFEST and cause.edits]
+    return [msgspec.structs.replace(cause, changes=(), note=CONTINUED) for cause in edits[-EACH:]]
 
 
 def _are_late_effects(ledger: Ledger, steps: Iterable[RecordedStep], times: Times) -> bool:

@@ -6,9 +6,9 @@ from datetime import UTC, datetime, timedelta
 
 from pgherd.facts.key import Key
 from pgherd.history.durations import measured
-from pgherd.history.ledger import Cause, Ledger, Origin
+from pgherd.history.ledger import Cause, Edit, Ledger, Origin
 from pgherd.history.recording import LONGEST, Times, add_forecast, begin, fail, identity, rest, rested
-from pgherd.history.sentences import deviations, outcome
+from pgherd.history.sentences import deviations, outcome, title
 from pgherd.plan.plan import Plan, Section
 from pgherd.plan.steps import Delete, PatchDynamicConfiguration, RecreatePod, RestartMember, Step, Switchover, Wait
 
@@ -81,6 +81,21 @@ def test_a_new_cause_closes_the_open_entry_without_its_unfinished_steps() -> Non
         "1 recreate Pod/demo-1: goes on None",
         "2 recreate Pod/demo-1: goes on None",
         "2 recreate Pod/demo-0: goes on None",
+    ]
+
+
+def test_a_switchover_stays_with_the_edit_that_needs_it() -> None:
+    first, second, third = (
+        (Cause(Origin.MANIFEST, edits=(Edit("add", noun, (name,)),)),)
+        for noun, name in (("variable", "TZ"), ("user", "app"), ("user", "other"))
+    )
+    ledger = add_forecast(begin(Ledger(), plan(ONE), first, at(0)), [ONE.describe(), OVER.describe()])
+    ledger = add_forecast(begin(ledger, plan(OVER), second, at(3)), [OVER.describe()])
+    ledger = begin(ledger, plan(WAIT), third, at(6))
+    assert [title(entry) for entry in ledger.entries] == [
+        "added the variable TZ",
+        "added the user app; added the variable TZ",
+        "added the user other",
     ]
 
 

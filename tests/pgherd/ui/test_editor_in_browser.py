@@ -63,7 +63,7 @@ def enter(page: Page, label: str, value: str) -> str:
 
 
 def press(page: Page, name: str) -> None:
-    with page.expect_navigation():
+    with page.expect_event("load"):
         page.get_by_role("button", name=name).click()
 
 

@@ -120,7 +120,7 @@ let leaving = false;
 // An empty field removes its line, so that waits until the user has left the field.
 form.addEventListener("input", (event) => { if (event.target.value) changed(); });
 form.addEventListener("change", changed);
-form.addEventListener("submit", () => { remember(); leaving = true; });
+form.addEventListener("submit", () => { clearTimeout(waiting); remember(); leaving = true; });
 window.addEventListener("pageshow", () => { leaving = false; });
 window.addEventListener("beforeunload", (event) => {
   if (leaving) return;
