@@ -18,7 +18,11 @@ for (const [name, value] of new URLSearchParams(history.state?.draft)) {
   if (form.elements[name]) form.elements[name].value = value;
 }
 restored.hidden = !history.state?.draft;
-const remember = () => history.replaceState(isEdited() ? { draft: String(entries()) } : null, "", form.dataset.address);
+// A change of that entry could cancel a navigation that has begun.
+let leaving = false;
+function remember() {
+  if (!leaving) history.replaceState(isEdited() ? { draft: String(entries()) } : null, "", form.dataset.address);
+}
 
 // The page's policy forbids the style element that CodeMirror adds to a document. In a shadow root, it needs none.
 const host = document.querySelector(".editor");
@@ -87,6 +91,7 @@ function tell(remarks) {
 
 let waiting;
 function changed() {
+  leaving = false;
   // These belong to the previous text.
   list.querySelectorAll("button").forEach((button) => { button.disabled = true; });
   form.setAttribute("aria-busy", "true");
@@ -116,20 +121,17 @@ async function check() {
   remember();
 }
 
-let leaving = false;
 // An empty field removes its line, so that waits until the user has left the field.
 form.addEventListener("input", (event) => { if (event.target.value) changed(); });
 form.addEventListener("change", changed);
-form.addEventListener("submit", () => { clearTimeout(waiting); remember(); leaving = true; });
+form.addEventListener("submit", () => { remember(); leaving = true; });
 window.addEventListener("pageshow", () => { leaving = false; });
 window.addEventListener("beforeunload", (event) => {
-  if (leaving) return;
   remember();
-  if (isEdited()) event.preventDefault();
+  if (isEdited() && !leaving) event.preventDefault();
 });
 restored.querySelector("button").addEventListener("click", () => {
   leaving = true;
-  clearTimeout(waiting);
   history.replaceState(null, "");
   location.reload();
 });
