@@ -130,6 +130,8 @@ def test_leaving_an_edit_asks_and_a_reload_keeps_it(page: Page) -> None:
     page.reload()
     expect(editor_of(page)).to_contain_text("numberOfInstances: 3")
     assert asked == ["beforeunload"]
+    page.get_by_role("link", name="Manifest").click()
+    expect(editor_of(page)).to_contain_text("numberOfInstances: 2")
 
 
 def test_a_double_click_saves_a_label_and_confirms_it(page: Page, served: tuple[Api, Path]) -> None:

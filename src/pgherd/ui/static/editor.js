@@ -14,10 +14,12 @@ const beforeOf = (field) => form.elements[field.name.replace("field:", "before:"
 const isEdited = () => manifest.value !== begun.value || fields.some((field) => field.value !== beforeOf(field).value);
 
 // The browser would restore only the visible fields. So the whole form is kept with the entry of its history.
-for (const [name, value] of new URLSearchParams(history.state?.draft)) {
+// A link to the open page inherits that entry, but asks for the stored manifest.
+const draft = performance.getEntriesByType("navigation")[0]?.type === "navigate" ? undefined : history.state?.draft;
+for (const [name, value] of new URLSearchParams(draft)) {
   if (form.elements[name]) form.elements[name].value = value;
 }
-restored.hidden = !history.state?.draft;
+restored.hidden = !draft;
 // A change of that entry could cancel a navigation that has begun.
 let leaving = false;
 function remember() {
