@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import re
 from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any
-from urllib.parse import urlencode
 
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.client.manifests.yaml_text import dump
@@ -33,13 +33,14 @@ from pgherd.client.recovery.spilo_copy import for_its_image
 from pgherd.client.recovery.temporary_clone import DEFAULT_TTL, clone_manifest, default_clone_name, restore_cost
 from pgherd.client.recovery.timestamps import RecoveryTime
 from pgherd.client.views.overview import find
-from pgherd.errors import PgherdError
+from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.key import Key
 from pgherd.facts.temporary_clone import expiry_of
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
 from pgherd.ui import fleet
 from pgherd.ui.change_preview import Draft
-from pgherd.ui.page_request import Page, PageRequest, address, go_to
+from pgherd.ui.clock import Clock
+from pgherd.ui.page_request import Page, PageRequest
 from pgherd.ui.pages.editor import creation
 from pgherd.ui.pages.operations import TITLES, Proposal, propose_operation
 from pgherd.ui.timeline import NOTHING, gaps, timeline
@@ -51,6 +52,11 @@ SHIFT = re.compile(r"-?\d{1,5}")
 
 async def recovery(request: PageRequest) -> Page:
     """Show the restorable windows, gaps, base backups and the selected time."""
+    return await _page(request, request.http.query_params)
+
+
+async def _page(request: PageRequest, asked: Mapping[str, str]) -> Page:
+    """``asked`` has the fields of the page's form."""
     resource = await find(request.session, request.key.name)
     conditions, offers = conditions_of(resource), await request.offers()
     content: dict[str, Any] = {"key": request.key, "conditions": conditions, "archive": None, "offers": offers}
@@ -71,11 +77,11 @@ async def recovery(request: PageRequest) -> Page:
     if isinstance(first, ArchiveContent) and first.windows is None:
         content["problem"] = _of_walg(request, first)
     elif isinstance(first, ArchiveContent) and (_restorable(first) or not _restorable(copy)):
-        content |= _view(request, first, conditions, copy)
+        content |= _view(request.clock, asked, first, conditions, copy)
     elif _restorable(copy):
         # Without conditions, no window is extended to the present.
-        content |= {**_view(request, copy, {}), "is_only_copy": True}
-    content["name"] = request.query("as") or name_of_copy(request.key.name, "-then")
+        content |= {**_view(request.clock, asked, copy, {}), "is_only_copy": True}
+    content["name"] = asked.get("as") or name_of_copy(request.key.name, "-then")
     content["notes"] = upgrade_notes(resource, content["archive"]) if content["archive"] else ()
     return Page("recovery.html", content, request.key)
 
@@ -104,15 +110,19 @@ def _of_walg(request: PageRequest, archive: ArchiveContent) -> str:
 
 
 def _view(
-    request: PageRequest, current: ArchiveContent, conditions: Mapping[str, Any], copy: ArchiveContent = NOTHING
+    clock: Clock,
+    asked: Mapping[str, str],
+    current: ArchiveContent,
+    conditions: Mapping[str, Any],
+    copy: ArchiveContent = NOTHING,
 ) -> dict[str, Any]:
-    """Build the view model for the time in the URL, or for the latest restorable time.
+    """Build the view model for the time that was asked for, or for the latest restorable time.
 
     The page shows the archive of the major version that ran at that time. As in a restore, the ``copy`` is the source
     only of times that the first store lacks.
     """
-    clock = request.clock
-    chosen, refusal = _requested_time(request)
+    text = asked.get("at", "")
+    chosen, refusal = _requested_time(clock, text, asked.get("by", ""))
     is_read = chosen is not None
     works = all(conditions.get(kind, {}).get("status") == "True" for kind in ("Ready", "Archiving"))
     archives = _restorable(current)
@@ -133,7 +143,7 @@ def _view(
         "is_from_copy": is_from_copy,
         "is_current": archive is current,
         "chosen": chosen,
-        "text": request.query("at") if request.query("at") == LATEST or (refusal and not is_read) else "",
+        "text": text if text == LATEST or (refusal and not is_read) else "",
         "refusal": refusal,
         "other": _other(chosen) if chosen and clock.is_ambiguous(chosen) else None,
         "cost": cost,
@@ -143,13 +153,12 @@ def _view(
     }
 
 
-def _requested_time(request: PageRequest) -> tuple[datetime | None, str]:
-    """Return the time in the URL, if any, and the error if it cannot be read."""
-    text, shift = request.query("at"), request.query("by")
+def _requested_time(clock: Clock, text: str, shift: str) -> tuple[datetime | None, str]:
+    """Return the typed time, if any, and the error if it cannot be read."""
     # The arrow keys shift the time that was typed.
     seconds = int(shift) if SHIFT.fullmatch(shift) else 0
     try:
-        return (None if text in ("", LATEST) else request.clock.read(text) + timedelta(seconds=seconds)), ""
+        return (None if text in ("", LATEST) else clock.read(text) + timedelta(seconds=seconds)), ""
     except PgherdError as error:
         return None, str(error)
 
@@ -159,8 +168,12 @@ def _refusal(target_time: datetime, windows: Sequence[Window]) -> str:
     try:
         require(target_time, windows)
     except PgherdError as error:
-        return str(error).replace(f"--at {LATEST}", f"the word {LATEST}")
+        return _for_the_form(error)
     return ""
+
+
+def _for_the_form(error: PgherdError) -> str:
+    return str(error).replace(f"--at {LATEST}", f"the word {LATEST}")
 
 
 def _other(target_time: datetime) -> datetime:
@@ -172,15 +185,17 @@ def _other(target_time: datetime) -> datetime:
 
 async def restore(request: PageRequest) -> Page:
     """Show the plan of a restore to the typed time: in a new cluster, in a temporary clone, or in place."""
-    form = await request.http.form()
-    text, name = str(form.get("at", "")).strip(), str(form.get("as", "")).strip()
+    form = {name: str(value).strip() for name, value in (await request.http.form()).items()}
     try:
-        timestamp = request.clock.read_target(text)
-    except PgherdError:
-        return go_to(address(request.key, f"/recovery?{urlencode({'at': text or 'none', 'as': name})}"))
-    if form.get("how") == "in place":
-        return await _in_place(request, timestamp)
-    return await _beside(request, timestamp, name, is_temporary=form.get("how") == "temporary")
+        timestamp = request.clock.read_target(form.get("at", ""))
+        if form.get("how") == "in place":
+            return await _in_place(request, timestamp)
+        return await _beside(request, timestamp, form.get("as", ""), is_temporary=form.get("how") == "temporary")
+    except Forbidden:
+        raise
+    except PgherdError as error:
+        page = await _page(request, form)
+        return replace(page, content={**page.content, "refusal": _for_the_form(error)}, status=422)
 
 
 async def _beside(request: PageRequest, timestamp: RecoveryTime, name: str, *, is_temporary: bool) -> Page:

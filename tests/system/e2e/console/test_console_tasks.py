@@ -161,7 +161,7 @@ def test_each_string_is_the_secrets_and_logs_in(place: Platform, page: Page, sho
     assert "/shop?" in shown_strings(page)["uri"]
 
 
-def test_privileges_are_those_of_the_server(page: Page, shop: Cluster, axe: str) -> None:
+def test_privileges_are_those_of_the_server(page: Page, shop: Cluster) -> None:
     def listed(database: str, column: str) -> list[str]:
         return page.locator(f'#database-{database} [data-label="{column}"]').inner_text().split(", ")
 
@@ -174,6 +174,9 @@ def test_privileges_are_those_of_the_server(page: Page, shop: Cluster, axe: str)
         assert listed(database, "Change tables") == [f"{database}_owner_user"]
         assert listed(database, "Write") == [f"{database}_writer_user"]
         assert listed(database, "Read") == ["auditor", f"{database}_reader_user"]
+
+
+def test_the_audit_has_the_servers_version(page: Page, shop: Cluster, axe: str) -> None:
     page.goto("/audit")
     shows(page, "tbody tr", shop.ask("SHOW server_version").split()[0])
     is_usable(page, axe, "audit")
@@ -194,6 +197,15 @@ def test_a_role_is_added(page: Page, shop: Cluster) -> None:
         lambda: shop.settled() and shop.ask("SELECT count(*) FROM pg_roles WHERE rolname = 'reports'"), "it exists"
     )
     assert shop.ask("SELECT current_user", user="reports") == "reports"
+
+
+@pytest.mark.long
+def test_an_arrow_key_keeps_the_period(page: Page, shop: Cluster) -> None:
+    page.goto(path(shop, "performance?period=10800&at=12:00:00"))
+    page.locator("#at").press("ArrowUp")
+    page.wait_for_url("**by=1")
+    assert page.locator("#at").input_value().endswith("12:00:01")
+    assert page.get_by_label("Period").input_value() == "10800"
 
 
 def run(session: psycopg.Connection[Any], call: str) -> None:
@@ -299,8 +311,16 @@ def test_a_temporary_clone_has_the_data_of_the_typed_time(page: Page, shop: Clus
         page.locator("#at").fill(text)
         press(page, "Review the plan")
         shows(page, "#moment-utc", text)
+    page.locator("#at").fill("2001-01-01 00:00:00")
+    press(page, "Restore in place")
+    shows(page, "#moment-utc", "before the oldest backup")
+    nearest = page.locator("#moment-utc").inner_text().partition("To fix: ")[2].partition(" is the nearest")[0]
+    page.locator("#at").fill(nearest)
+    press(page, "Show")
+    page.locator("#cost").wait_for()
     page.locator("#at").fill("latest")
     press(page, "Show")
+    page.wait_for_url("**at=latest*")
     expect(page.locator("#moment-utc [role=alert]")).to_have_count(0)
     page.locator("#at").fill(typed)
     page.locator("#as").fill("acid-look")
