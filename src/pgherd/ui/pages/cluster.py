@@ -119,7 +119,6 @@ async def history(request: PageRequest) -> Page:
             "entries": entries[::-1],
             "items": in_order(entries, incidents)[::-1],
             "operations": [one for one in seen.status.operations if one in unfinished or one.name == requested],
-            "is_untouched": seen.status.generation == 1 and not seen.status.operations,
             "offers": offers,
             "noticed": noticed,
             "pauses": pauses,

@@ -191,8 +191,6 @@ def test_a_role_is_added(page: Page, shop: Cluster) -> None:
     press(page, "Add a role")
     press(page, "Add the role reports now")
     shows(page, "#confirmation", "reports is being created")
-    page.goto(path(shop, "history"))
-    assert "Nothing has changed" not in page.content()
     eventually(
         lambda: shop.settled() and shop.ask("SELECT count(*) FROM pg_roles WHERE rolname = 'reports'"), "it exists"
     )
