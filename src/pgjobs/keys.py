@@ -82,6 +82,9 @@ RECOVERY_REVIEWED = _annotation(
     _USER,
     "The time of the warning about a recovery that the user has dealt with.",
 )
+REFRESH_TEMPLATES = _annotation(
+    "pgherd.io/refresh-templates", _CLUSTER, _USER, "A new value refreshes each entry of `spec.templates`."
+)
 TENANTS_REVIEWED = _annotation(
     "pgherd.io/tenants-reviewed",
     _CLUSTER,

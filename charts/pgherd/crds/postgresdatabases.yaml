@@ -84,6 +84,12 @@ spec:
                   type: string
                 description: Extensions to create, of those in the cluster's `spec.tenants.extensions`. They are never updated
                   or dropped.
+              from:
+                type: string
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                description: 'Makes the database a branch: a copy of this entry of the cluster''s `spec.templates`, or `empty`.
+                  A branch is dropped when its object is deleted or expires. The field cannot be added, changed or removed
+                  later.'
               passwordFrom:
                 type: object
                 properties:
@@ -108,6 +114,10 @@ spec:
                   type: string
                 description: 'Further keys of the Secret, each with the usual key whose value it repeats, such as `DATABASE_URL:
                   uri`.'
+              ttl:
+                type: string
+                description: Time from the creation of this object until its branch is dropped, such as `48h`. The default
+                  is `168h`.
             required:
             - cluster
             description: A database, a login and a Secret for one application.
@@ -127,6 +137,9 @@ spec:
               secret:
                 type: string
                 description: The Secret with its login.
+              expires:
+                type: string
+                description: 'For a branch: the time at which it is dropped.'
               observedGeneration:
                 type: integer
                 format: int64

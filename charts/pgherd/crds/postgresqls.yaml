@@ -2483,7 +2483,8 @@ spec:
                     type: array
                     items:
                       type: string
-                    description: Databases that may be dropped with all their data. Each has to be listed by name.
+                    description: Databases that may be dropped with all their data. Each has to be listed by name, without
+                      wildcards.
                 description: Policy for roles and databases that are removed from this manifest. By default they are kept.
                   It applies only to names that leave in a later edit than the one that sets it. For any other name, add it
                   again and then remove it.
@@ -2792,6 +2793,43 @@ spec:
                 minimum: 1
                 description: A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits
                   continue. Patroni checks this every `loop_wait`.
+              templates:
+                type: object
+                additionalProperties:
+                  type: object
+                  properties:
+                    source:
+                      type: object
+                      properties:
+                        name:
+                          type: string
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          description: Name of the cluster. Its `spec.masking` must list this one as a receiver.
+                        namespace:
+                          type: string
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          description: Namespace of the cluster. The default is that of this one.
+                        database:
+                          type: string
+                          description: Name of the database.
+                      required:
+                      - name
+                      - database
+                      description: The database that is copied.
+                    schedule:
+                      type: string
+                      description: Cron schedule of the refreshes, in UTC. The default is `0 3 * * *`.
+                    spares:
+                      type: integer
+                      format: int32
+                      minimum: 0
+                      maximum: 100
+                      description: Copies that are prepared in advance, so that a new branch does not wait for one. The default
+                        is 1.
+                  required:
+                  - source
+                description: Masked copies of other clusters' databases, by the name that `PostgresDatabase` objects give
+                  in `from`. Removing one drops it, and keeps its branches. Needs PostgreSQL 15.
               tenants:
                 type: object
                 properties:
@@ -3125,6 +3163,66 @@ spec:
                     reason:
                       type: string
                       description: The rule, and the size that it was applied to.
+              templates:
+                type: array
+                description: The entries of spec.templates, and removed ones until they are dropped.
+                items:
+                  type: object
+                  properties:
+                    name:
+                      type: string
+                      description: Name of the template.
+                    source:
+                      type: string
+                      description: Its source, as NAMESPACE/CLUSTER/DATABASE.
+                    refreshed:
+                      type: string
+                      description: Time of its data. Absent until the first refresh ends.
+                    refreshing:
+                      type: string
+                      description: Time at which the running refresh began.
+                    request:
+                      type: string
+                      description: The last request by annotation that it has met.
+                    size:
+                      type: integer
+                      format: int64
+                      description: Its size in bytes.
+                    branches:
+                      type: integer
+                      description: Number of its branches.
+                    spares:
+                      type: integer
+                      description: Number of prepared copies.
+                    thin:
+                      type: boolean
+                      description: True if copies share their blocks with the template.
+                    fullBecause:
+                      type: string
+                      description: Why they do not.
+                    waitsFor:
+                      type: string
+                      description: Why a refresh that is due has not begun.
+                    problem:
+                      type: string
+                      description: Why it cannot be refreshed, with the fix.
+                    copyProblem:
+                      type: string
+                      description: Why it cannot be copied or dropped, with the fix.
+                    failures:
+                      type: integer
+                      description: Number of failed refreshes in a row.
+                    retryAt:
+                      type: string
+                      description: Time of the next attempt after a failure.
+                    attempt:
+                      type: string
+                      description: Digest of the failed inputs. Others are tried at once.
+                    orphans:
+                      type: array
+                      items:
+                        type: string
+                      description: Directories of copies that a crash has interrupted.
               tenants:
                 type: array
                 description: The databases of PostgresDatabase objects, including released ones.
@@ -3152,6 +3250,12 @@ spec:
                     keepsLogin:
                       type: boolean
                       description: True if only an explicit spec.removal ends the login.
+                    from:
+                      type: string
+                      description: 'For a branch: its template, or empty.'
+                    expires:
+                      type: string
+                      description: 'For a branch: the time at which it is dropped.'
               audit:
                 type: object
                 description: The facts of pgherd get --audit.

@@ -23,6 +23,10 @@ spec:
   # Extensions to create, of those in the cluster's `spec.tenants.extensions`. They are never updated
   # or dropped.
   extensions: ["example"]
+  # Makes the database a branch: a copy of this entry of the cluster's `spec.templates`, or `empty`. A
+  # branch is dropped when its object is deleted or expires. The field cannot be added, changed or
+  # removed later.
+  from: "shop"
   # Your own Secret with the password, in this namespace. By default the password is generated.
   passwordFrom:
     # Name of the Secret. It needs no labels, and pgherd never changes it.
@@ -34,3 +38,6 @@ spec:
   # Further keys of the Secret, each with the usual key whose value it repeats, such as `DATABASE_URL:
   # uri`.
   secretKeys: {"DATABASE_URL": "uri"}
+  # Time from the creation of this object until its branch is dropped, such as `48h`. The default is
+  # `168h`.
+  ttl: "48h"

@@ -532,7 +532,8 @@ spec:
     # data. `drop` drops the database if `destroyDataOf` also lists it. Databases created by hand are
     # never changed.
     databases: "drop"
-    # Databases that may be dropped with all their data. Each has to be listed by name.
+    # Databases that may be dropped with all their data. Each has to be listed by name, without
+    # wildcards.
     destroyDataOf: ["example"]
   # Node port of the replica service. Applies only when the manifest itself sets
   # `enableReplicaNodePort`.
@@ -673,6 +674,23 @@ spec:
   # A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits
   # continue. Patroni checks this every `loop_wait`.
   synchronousTimeoutSeconds: 1
+  # Masked copies of other clusters' databases, by the name that `PostgresDatabase` objects give in
+  # `from`. Removing one drops it, and keeps its branches. Needs PostgreSQL 15.
+  templates:
+    example:
+      # The database that is copied.
+      source:
+        # Name of the cluster. Its `spec.masking` must list this one as a receiver.
+        name: "acid-shop"
+        # Namespace of the cluster. The default is that of this one.
+        namespace: "shop"
+        # Name of the database.
+        database: "shop"
+      # Cron schedule of the refreshes, in UTC. The default is `0 3 * * *`.
+      schedule: "0 3 * * *"
+      # Copies that are prepared in advance, so that a new branch does not wait for one. The default
+      # is 1.
+      spares: 1
   # Lets `PostgresDatabase` objects request a database and a login from other namespaces. Needs
   # PostgreSQL 15.
   tenants:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import secrets
+
 import psycopg
 from psycopg import errors, sql
 
@@ -18,18 +20,23 @@ from pgherd.plan.tenants.steps import (
     AdoptLogin,
     CreateClosedDatabase,
     CreateLogin,
+    DropBranch,
     EnableLogin,
+    MoveExpiry,
     OpenPrivately,
     SharedStep,
+    TakeSpare,
     TenantStep,
     WriteSecret,
 )
 from pgherd.postgres import statements
-from pgherd.postgres.connection import Connection, as_pgherd_error, execute_together
+from pgherd.postgres.connection import Connection, as_pgherd_error, execute_together, fetch
 from pgherd.postgres.ownership import read_ownership
 from pgherd.postgres.skipped_databases import require_checked_indexes
 
 _BAD_LOCALE = (errors.WrongObjectType, errors.InvalidParameterValue, errors.UndefinedObject, errors.SyntaxError)
+_END_SESSIONS = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s"
+_IS_TEMPLATE = "SELECT FROM pg_database WHERE datname = %s AND datistemplate"
 
 
 async def run_tenant_step(kube: Kube, conn: Connection, record: TenantRecord, step: TenantStep) -> None:
@@ -51,7 +58,7 @@ async def run_tenant_step(kube: Kube, conn: Connection, record: TenantRecord, st
 
 async def _confirm(conn: Connection, record: TenantRecord, step: SharedStep | SqlStep) -> None:
     present = await read_ownership(conn, record.role, record.database)
-    if isinstance(step, CreateLogin):
+    if isinstance(step, CreateLogin | TakeSpare):
         is_as_planned = record.database not in present.databases  # PostgreSQL refuses an existing role
     elif isinstance(step, AdoptLogin):
         is_as_planned = present.has_data(record) and present.roles.get(record.role) == step.seen
@@ -73,6 +80,13 @@ async def _run(conn: Connection, record: TenantRecord, step: SharedStep | SqlSte
             if step.search_path:
                 changes.append(statements.set_role_setting(record.role, SEARCH_PATH, step.search_path))
             await execute_together(conn, changes)
+        case TakeSpare():
+            rename = sql.SQL("ALTER DATABASE {} RENAME TO {}").format(sql.Identifier(step.spare), database)
+            await execute_together(conn, [rename, statements.rename_role(step.spare, record.role), write_record])
+        case MoveExpiry():
+            await conn.execute(write_record)
+        case DropBranch():
+            await drop_with_role(conn, record.database, record.role)
         case EnableLogin():
             enable = sql.SQL("ALTER ROLE {} LOGIN VALID UNTIL 'infinity' CONNECTION LIMIT {}")
             await conn.execute(enable.format(role, step.connection_limit))
@@ -87,6 +101,23 @@ async def _run(conn: Connection, record: TenantRecord, step: SharedStep | SqlSte
             await execute_together(conn, [revoke, grant, allow.format(database, step.connection_limit)])
         case _:
             await run_sql_step(conn, step)
+
+
+async def drop_with_role(conn: Connection, database: str, role: str) -> None:
+    """Drop a disposable database, whatever its clients do, and then the role with its record. Raises psycopg.Error."""
+    name, owner = sql.Identifier(database), sql.Identifier(role)
+    await fetch(conn, _END_SESSIONS, role)  # one of them may have locked the role
+    await conn.execute(statements.alter_role(role, ("NOLOGIN",), None))
+    if await fetch(conn, _IS_TEMPLATE, database):  # its owner can set this, and it prevents the drop
+        await conn.execute(sql.SQL("ALTER DATABASE {} IS_TEMPLATE false").format(name))
+    await conn.execute(sql.SQL("DROP DATABASE IF EXISTS {} (FORCE)").format(name))
+    try:
+        await execute_together(conn, [sql.SQL("DROP OWNED BY {}").format(owner), statements.drop_role(role)])
+    except errors.DependentObjectsStillExist:
+        # Each tenant can grant privileges to any role. That must not keep the name, or block a template.
+        rename = statements.rename_role(role, f"pgherd_dropped_{secrets.token_hex(6)}")
+        forget = sql.SQL("COMMENT ON ROLE {} IS NULL").format(owner)
+        await execute_together(conn, [forget, statements.drop_password(role), rename])
 
 
 async def _create_database(conn: Connection, record: TenantRecord, step: CreateClosedDatabase) -> None:

@@ -92,6 +92,38 @@ _TENANTS = {
             "message": {"type": "string", "description": "The cause of that state, or an error."},
             "definition": {"type": "string", "description": "UID of the CRD under which the object was last seen."},
             "keepsLogin": {"type": "boolean", "description": "True if only an explicit spec.removal ends the login."},
+            "from": {"type": "string", "description": "For a branch: its template, or empty."},
+            "expires": {"type": "string", "description": "For a branch: the time at which it is dropped."},
+        },
+    },
+}
+_TEMPLATES = {
+    "type": "array",
+    "description": "The entries of spec.templates, and removed ones until they are dropped.",
+    "items": {
+        "type": "object",
+        "properties": {
+            "name": {"type": "string", "description": "Name of the template."},
+            "source": {"type": "string", "description": "Its source, as NAMESPACE/CLUSTER/DATABASE."},
+            "refreshed": {"type": "string", "description": "Time of its data. Absent until the first refresh ends."},
+            "refreshing": {"type": "string", "description": "Time at which the running refresh began."},
+            "request": {"type": "string", "description": "The last request by annotation that it has met."},
+            "size": {"type": "integer", "format": "int64", "description": "Its size in bytes."},
+            "branches": {"type": "integer", "description": "Number of its branches."},
+            "spares": {"type": "integer", "description": "Number of prepared copies."},
+            "thin": {"type": "boolean", "description": "True if copies share their blocks with the template."},
+            "fullBecause": {"type": "string", "description": "Why they do not."},
+            "waitsFor": {"type": "string", "description": "Why a refresh that is due has not begun."},
+            "problem": {"type": "string", "description": "Why it cannot be refreshed, with the fix."},
+            "copyProblem": {"type": "string", "description": "Why it cannot be copied or dropped, with the fix."},
+            "failures": {"type": "integer", "description": "Number of failed refreshes in a row."},
+            "retryAt": {"type": "string", "description": "Time of the next attempt after a failure."},
+            "attempt": {"type": "string", "description": "Digest of the failed inputs. Others are tried at once."},
+            "orphans": {
+                "type": "array",
+                "items": {"type": "string"},
+                "description": "Directories of copies that a crash has interrupted.",
+            },
         },
     },
 }
@@ -225,6 +257,7 @@ def postgresql_crd(categories: Sequence[str] = CATEGORIES) -> dict[str, Any]:
             "description": "PersistentVolumes that were last known to hold the data.",
         },
         tuning=_TUNING,
+        templates=_TEMPLATES,
         tenants=_TENANTS,
         audit=_AUDIT,
         lastChange={
@@ -334,6 +367,7 @@ def postgres_database_crd() -> dict[str, Any]:
         servedBy={"type": "string", "description": "The cluster with which the object was last ready."},
         database={"type": "string", "description": "Its database there."},
         secret={"type": "string", "description": "The Secret with its login."},
+        expires={"type": "string", "description": "For a branch: the time at which it is dropped."},
     )
     waiting = [
         {"type": "Ready", "status": "False", **_NOT_SEEN},

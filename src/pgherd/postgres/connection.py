@@ -84,6 +84,8 @@ class NotAccepting(Unreachable):
 class _ImpatientConnection(psycopg.AsyncConnection[TupleRow]):
     """A connection with a client-side timeout, because server-side timeouts need a responsive server."""
 
+    is_patient = False
+
     @classmethod
     async def connect(cls, *args: Any, **kwargs: Any) -> Self:
         """Log in. A login that is cancelled or times out closes its socket at once.
@@ -99,7 +101,7 @@ class _ImpatientConnection(psycopg.AsyncConnection[TupleRow]):
 
     async def wait(self, *args: Any, **kwargs: Any) -> Any:
         try:
-            async with asyncio.timeout(ANSWER_WITHIN):
+            async with asyncio.timeout(None if self.is_patient else ANSWER_WITHIN):
                 return await super().wait(*args, **kwargs)
         except TimeoutError:
             raise psycopg.OperationalError("no answer") from None
@@ -246,6 +248,13 @@ def as_pgherd_error(error: psycopg.Error, subject: str) -> PgherdError:
         return DatabaseError(f"{subject}: a value cannot be sent to PostgreSQL ({type(error).__name__})")
     hint = f" ({diag.message_hint})" if diag.message_hint else ""
     return DatabaseError(f"{subject}: {diag.message_primary}{hint}", sqlstate=error.sqlstate or "")
+
+
+async def lift_time_limits(conn: Connection) -> None:
+    """Let statements take as long as their data needs. The caller must cancel them if the server is lost."""
+    await conn.execute("SET statement_timeout = 0")
+    if isinstance(conn, _ImpatientConnection):
+        conn.is_patient = True
 
 
 async def fetch(conn: Connection, query: LiteralString, *parameters: Any) -> list[TupleRow]:

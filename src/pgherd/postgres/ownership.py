@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from psycopg.rows import TupleRow
 
+from pgherd.facts.databases.branches import stock_in
 from pgherd.facts.databases.ownership import OtherOwner, OwnedDatabase, OwnedRole, Ownership, RoleGrant, record_in
 from pgherd.facts.databases.verifiers import Verifier
 from pgherd.lanes import computed
@@ -85,6 +86,7 @@ def _roles(rows: Iterable[TupleRow], memberships: Iterable[TupleRow]) -> dict[st
             groups=tuple(groups.get(name, ())),
             members=tuple(members.get(name, ())),
             search_path=search_path or "",
+            stock=stock_in(name, comment),
         )
         for name, comment, verifier, powers, can_log_in, limit, search_path in rows
     }

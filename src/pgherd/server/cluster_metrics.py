@@ -65,6 +65,12 @@ def cluster_families(readings: Sequence[Reading]) -> Iterator[Metric]:
         "kind",
         ((reading.key, reading.unread) for reading in readings),
     )
+    yield _labelled(
+        "pgherd_cluster_template_age_seconds",
+        "Age of the data that new branches of a template get; no series before its first refresh.",
+        "template",
+        ((reading.key, reading.template_ages) for reading in readings),
+    )
     for name, help_, count in _POOLERS:
         yield _labelled(
             name,

@@ -25,6 +25,7 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.memory_kills import recent_memory_kills
 from pgherd.facts.objects.pods import Pod
 from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.templates import templates_in
 from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import RunningPooler, running_poolers
@@ -122,6 +123,13 @@ class Reading:
             if status != good and kind not in _ABOUT_PROGRESS:
                 since = seconds(str(condition.get("lastTransitionTime"))) or 0.0
                 yield (kind, status, str(condition.get("reason", ""))), since
+
+    @property
+    def template_ages(self) -> Iterator[tuple[str, float]]:
+        """Seconds since the snapshot of each template that has one."""
+        for template in templates_in(self.status):
+            if (refreshed := seconds(template.refreshed)) is not None:
+                yield template.name, time.time() - refreshed
 
     @property
     def lags(self) -> Mapping[str, int]:

@@ -121,6 +121,7 @@ slow-database#prevent-incidents: bloat vacuum autovacuum, missing unused index, 
 slow-database#memory: oomkilled out of memory oom
 sort-order: glibc icu collation version mismatch, reindex, corrupt index
 support: which postgres kubernetes versions are supported, eol
+branches: preview environment, pull request database, ephemeral ci database, copy of production, staging data
 tenants: multi-tenant, self-service, postgresdatabase, shared between teams
 transaction-pooling: prepared statement already exists does not exist, listen notify, advisory locks, set search_path, unsupported startup parameter
 tutorial: quickstart, how to get started, first steps, walkthrough demo

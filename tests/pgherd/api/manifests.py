@@ -92,6 +92,8 @@ spec:
     shop:
       receivers: [preview/acid-preview]
       tables: {public.customers: {email: email, city: {value: Berlin}}, public.audit_log: empty}
+  templates:
+    shop: {source: {namespace: shop, name: acid-shop, database: shop}, schedule: "30 4 * * 1-5", spares: 2}
   tenants:
     namespaces: [wiki, git]
     maxPerNamespace: 3

@@ -19,6 +19,7 @@ FIELDS_WITHOUT_OBJECT = {
     *("databaseOptions", "encoding", "locale", "lcCollate", "lcCtype", "icuLocale", "builtinLocale"),
     *("initSql", "sql", "configMapKeyRef", "secretKeyRef", "clientCertificates", "required", "delay", "stop_at"),
     *("tenants", "namespaces", "maxPerNamespace", "connectionLimit", "assign"),
+    *("templates", "source", "schedule", "spares"),
     *("masking", "receivers", "tables"),
     *("userOptions", "passwordFrom", "memberOf", "adminOf", "settings", "defaultSchema"),
     "max_size",

@@ -136,3 +136,13 @@ async def test_the_overview_lists_the_tenants(server: Server) -> None:
     async with browsing(server.kube) as browser:
         page = await page_with(browser, "/clusters/default/acid-shared", "wiki/main")
     assert re.search(r"wiki/old.*Released.*&lt;b&gt;", page)
+
+
+async def test_the_overview_lists_templates_and_the_expiry_of_branches(server: Server) -> None:
+    await create(server.kube, "acid-preview", {})
+    branch = {"namespace": "ci", "name": "pr", "database": "ci_pr", "state": "Served", "from": "shop", "expires": "T"}
+    status = {"tenants": [branch], "templates": [{"name": "shop", "source": "a/b/c", "thin": True, "problem": "<b>"}]}
+    await server.kube.patch(POSTGRESQLS.at("default", "acid-preview"), {"status": status}, subresource="status")
+    async with browsing(server.kube) as browser:
+        page = await page_with(browser, "/clusters/default/acid-preview", "from shop, until T")
+    assert re.search(r"<code>shop</code>.*>thin<.*&lt;b&gt;", page)

@@ -81,6 +81,24 @@ def test_tenants() -> None:
         reader.wait_for_sql("SELECT current_database()", "forge", database="forge")
 
 
+def test_branches() -> None:
+    with reading("branches.md") as reader:
+        reader.shell("kubectl create namespace ci")
+        reader.create(users={"shop": []}, databases={"shop": "shop"})
+        customers = """
+            CREATE TABLE customers (id int PRIMARY KEY, email text, name text, notes text);
+            CREATE TABLE orders (id int PRIMARY KEY, customer_id int REFERENCES customers, total int);
+            INSERT INTO customers VALUES (1, 'ann@mail.test', 'Ann Smith', 'called twice');
+        """
+        reader.sql(customers, user="shop")
+        assert "ann@" not in reader.run("FROM customers")
+        reader.run("delete postgresdatabase")
+        reader.wait_for_sql("SELECT to_regrole('ci_pr-412') IS NULL", cluster="acid-preview", database="postgres")
+        reader.run("refresh-templates")
+        reader.run("pgherd wait")
+        assert reader.cluster("acid-preview").resource["status"]["templates"][0]["request"]
+
+
 def test_access() -> None:
     with reading("access.md") as reader:
         shop = reader.cluster()

@@ -79,4 +79,4 @@ class Removal(ApiModel):
     the database if `destroyDataOf` also lists it. Databases created by hand are never changed.
     """
     destroy_data_of: list[str] | None = Field(default=None, alias="destroyDataOf")
-    """Databases that may be dropped with all their data. Each has to be listed by name."""
+    """Databases that may be dropped with all their data. Each has to be listed by name, without wildcards."""

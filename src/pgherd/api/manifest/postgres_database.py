@@ -3,31 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Annotated, Any
+from datetime import timedelta
+from typing import Any
 
-from pydantic import AfterValidator, Field, ValidationError
+from pydantic import Field, ValidationError
 
-from pgherd.api.base import ApiModel, Schema
+from pgherd.api.base import ApiModel
+from pgherd.api.duration import Duration
 from pgherd.api.faults import faults_of
 from pgherd.api.manifest.database_options import LocaleOptions
 from pgherd.api.manifest.metadata import ObjectMetadata
 from pgherd.api.manifest.postgresql import subject_of
-from pgherd.api.manifest.tenants import LABEL
+from pgherd.api.manifest.tenants import Name
 from pgherd.api.manifest.transfer import SecretName
 from pgherd.api.manifest.user_options import PasswordSource
-from pgherd.api.types import StringMap, matching
+from pgherd.api.types import StringMap
 from pgherd.errors import ManifestError
 
 KIND = "PostgresDatabase"
 PLURAL = "postgresdatabases"
 API_VERSION = "pgherd.io/v1alpha1"
-P_NAME = f"^{LABEL}$"
-
-Name = Annotated[
-    str,
-    AfterValidator(matching(P_NAME, "a name", "use lower-case letters, digits and -")),
-    Schema({"pattern": P_NAME}),
-]
+DEFAULT_TTL = timedelta(hours=168)
 
 
 class ClusterReference(ApiModel):
@@ -46,12 +42,18 @@ class PostgresDatabaseSpec(LocaleOptions):
     """The cluster, whose `spec.tenants` must admit this namespace. It can change only to one that has the data."""
     extensions: list[str] | None = None
     """Extensions to create, of those in the cluster's `spec.tenants.extensions`. They are never updated or dropped."""
+    from_: Name | None = Field(default=None, alias="from")
+    """Makes the database a branch: a copy of this entry of the cluster's `spec.templates`, or `empty`. A branch is
+    dropped when its object is deleted or expires. The field cannot be added, changed or removed later.
+    """
     password_from: PasswordSource | None = Field(default=None, alias="passwordFrom")
     """Your own Secret with the password, in this namespace. By default the password is generated."""
     secret_name: SecretName | None = Field(default=None, alias="secretName")
     """Name of the Secret that the operator writes in this namespace. The default is `NAME-postgres`."""
     secret_keys: StringMap | None = Field(default=None, alias="secretKeys")
     """Further keys of the Secret, each with the usual key whose value it repeats, such as `DATABASE_URL: uri`."""
+    ttl: Duration | None = None
+    """Time from the creation of this object until its branch is dropped, such as `48h`. The default is `168h`."""
 
 
 class PostgresDatabase(ApiModel):

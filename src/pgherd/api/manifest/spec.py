@@ -32,7 +32,7 @@ from pgherd.api.manifest.pooler import ConnectionPooler
 from pgherd.api.manifest.server import ClientCertificate, Patroni, Server, Tls
 from pgherd.api.manifest.services import AdditionalService
 from pgherd.api.manifest.streams import Stream
-from pgherd.api.manifest.tenants import Tenants
+from pgherd.api.manifest.tenants import Template, Tenants
 from pgherd.api.manifest.transfer import Transfer
 from pgherd.api.manifest.user_options import UserOptions
 from pgherd.api.manifest.volume import AdditionalVolume, Volume, WalVolume
@@ -251,6 +251,10 @@ class PostgresqlSpec(ApiModel):
     )
     """A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits continue. Patroni
     checks this every `loop_wait`.
+    """
+    templates: Annotated[dict[str, Template], WithoutNulls] | None = None
+    """Masked copies of other clusters' databases, by the name that `PostgresDatabase` objects give in `from`. Removing
+    one drops it, and keeps its branches. Needs PostgreSQL 15.
     """
     tenants: Tenants | None = None
     """Lets `PostgresDatabase` objects request a database and a login from other namespaces. Needs PostgreSQL 15."""

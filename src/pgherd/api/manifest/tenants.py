@@ -1,4 +1,4 @@
-"""A cluster's consent to ``PostgresDatabase`` objects."""
+"""A cluster's consent to ``PostgresDatabase`` objects, and the templates that it keeps for them."""
 
 from __future__ import annotations
 
@@ -11,9 +11,17 @@ from pgherd.api.types import Int32, UInt32, WithoutNulls, matching
 
 EVERY_NAMESPACE = "*"
 DEFAULT_LIMIT = 10
+EMPTY = "empty"
+"""The value of ``from`` that needs no template."""
 LABEL = "[a-z0-9]([-a-z0-9]*[a-z0-9])?"
+P_NAME = f"^{LABEL}$"
 P_NAMESPACES, P_OBJECT = rf"^(\*|{LABEL})$", rf"^{LABEL}/{LABEL}(\.{LABEL})*$"
 
+Name = Annotated[
+    str,
+    AfterValidator(matching(P_NAME, "a name", "use lower-case letters, digits and -")),
+    Schema({"pattern": P_NAME}),
+]
 AllowedNamespace = Annotated[
     str,
     AfterValidator(matching(P_NAMESPACES, "a namespace", 'write its whole name, or "*" for all')),
@@ -48,3 +56,25 @@ class Tenants(ApiModel):
     @property
     def limit(self) -> int:
         return DEFAULT_LIMIT if self.max_per_namespace is None else self.max_per_namespace
+
+
+class TemplateSource(ApiModel):
+    """A database of another cluster."""
+
+    name: Name
+    """Name of the cluster. Its `spec.masking` must list this one as a receiver."""
+    namespace: Name | None = None
+    """Namespace of the cluster. The default is that of this one."""
+    database: Annotated[str, Field(min_length=1)]
+    """Name of the database."""
+
+
+class Template(ApiModel):
+    """A masked copy of a database, from which each admitted namespace can get branches."""
+
+    source: TemplateSource
+    """The database that is copied."""
+    schedule: str | None = None
+    """Cron schedule of the refreshes, in UTC. The default is `0 3 * * *`."""
+    spares: Annotated[Int32, Field(ge=0, le=100)] | None = None
+    """Copies that are prepared in advance, so that a new branch does not wait for one. The default is 1."""

@@ -79,7 +79,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
         {"required": None},
     ),
     Difference(
-        r"status\.(observedGeneration|observedConfiguration.*|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|tuning.*|tenants.*|audit.*|lastChange.*|conditions.*)",
+        r"status\.(observedGeneration|observedConfiguration.*|rolledOutGeneration|readyMembers|members|selector|primary|runningVersion|dataVolumes.*|tuning.*|templates.*|tenants.*|audit.*|lastChange.*|conditions.*)",
         "not available",
         "available",
         "see status",
@@ -228,7 +228,7 @@ SCHEMA_DIFFERENCES: tuple[Difference, ...] = (
     ),
     Difference(
         r"spec\.(additionalServices|backup|clientCertificates|databaseOptions|spreadMembers|standby\.(delay|stop_at)"
-        r"|deletionProtection|tenants|userOptions|preparedDatabases.*\.defaultSchema)\b.*",
+        r"|deletionProtection|templates|tenants|userOptions|preparedDatabases.*\.defaultSchema)\b.*",
         "not available, or only through variables and manual steps",
         "available, off by default",
         "everyday needs belong in the manifest, where they are validated and forecast",

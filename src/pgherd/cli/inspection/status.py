@@ -22,6 +22,7 @@ from pgherd.client.results.status import ClusterStatus, EventRow
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import readable
 from pgherd.client.views.overview import fullest, overview
+from pgherd.client.views.templates import HEADER, cells, tenant_note
 from pgherd.conditions.names import ConditionType, Reason
 from pgherd.conditions.problems import Condition, is_problem, meaning_of, topic_of
 from pgherd.conditions.table import CONDITIONS, Severity, Topic
@@ -71,6 +72,8 @@ def _print(whole: ClusterStatus, form: Format) -> None:
         tuning = [[one["name"], one["value"], one["reason"]] for one in status.tuning]
         _section("tuning", ["TUNED PARAMETER", "VALUE", "REASON"], tuning)
     _addresses(status)
+    if status.templates:
+        _section("templates", list(HEADER), [list(cells(one)) for one in status.templates])
     _tenants(status.tenants, form)
     if events or not is_short:
         _events(events, form)
@@ -115,7 +118,7 @@ def _addresses(status: ClusterStatus) -> None:
 def _tenants(tenants: Sequence[Object], form: Format) -> None:
     """List those with a note first, because a long list is cut without ``-o wide``."""
     rows = [
-        [f"{one['namespace']}/{one['name']}", one["database"], one["state"], one.get("message", "")]
+        [f"{one['namespace']}/{one['name']}", one["database"], one["state"], tenant_note(one)]
         for one in sorted(tenants, key=lambda one: not one.get("message"))
     ]
     shown = rows if form is Format.WIDE else rows[:TENANTS_SHOWN]

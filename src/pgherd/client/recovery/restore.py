@@ -37,7 +37,7 @@ OMITTED_FIELDS = (
     "connectionPooler", "enableConnectionPooler", "enableReplicaConnectionPooler",
     "serviceAnnotations", "masterServiceAnnotations", "replicaServiceAnnotations", "masterNodePort", "replicaNodePort",
     "additionalServices", "tenants", "deletionProtection",
-    "masking",
+    "masking", "templates",
 )  # fmt: skip
 """Fields that only the source may have.
 

@@ -9,6 +9,7 @@ from pgherd.client.objects import Object, age
 from pgherd.client.recovery.expiry import TemporaryClone
 from pgherd.client.views.members import MemberRow
 from pgherd.client.views.poolers import PoolerRow
+from pgherd.facts.objects.templates import ListedTemplate
 from pgherd.fields.audit import Audit
 
 
@@ -78,7 +79,7 @@ class EventRow:
 
 @dataclass(frozen=True)
 class ClusterStatus:
-    """One cluster. ``conditions``, ``tuning`` and ``tenants`` are those of its resource's status."""
+    """One cluster. ``conditions``, ``tuning``, ``templates`` and ``tenants`` are those of its resource's status."""
 
     namespace: str
     name: str
@@ -115,6 +116,7 @@ class ClusterStatus:
     services: tuple[ServiceRow, ...] = ()
     events: tuple[EventRow, ...] = ()
     tuning: tuple[Object, ...] = ()
+    templates: tuple[ListedTemplate, ...] = ()
     tenants: tuple[Object, ...] = ()
     not_seen: tuple[str, ...] = ()
     """Parts that the user may not read."""

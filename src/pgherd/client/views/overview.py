@@ -15,6 +15,7 @@ from pgherd.client.session import ReadingSession
 from pgherd.client.views.members import MemberRow, Members, read_members, readable, server_version
 from pgherd.client.views.poolers import read_poolers
 from pgherd.client.views.stopped import stop_in_effect
+from pgherd.client.views.templates import templates_of
 from pgherd.columns import UNPROCESSED
 from pgherd.conditions.names import STOPPED
 from pgherd.errors import Forbidden, NotFound, PgherdError
@@ -149,6 +150,7 @@ def _status(resource: Object, members: Members, running: ServerVersion | None) -
         members_unasked=str(members.view) if isinstance(members.view, Unknown) else None,
         conditions=tuple(conditions.values()),
         tuning=tuple(at_path(resource, ".status.tuning") or ()),
+        templates=templates_of(resource),
         tenants=tuple(at_path(resource, ".status.tenants") or ()),
     )
 

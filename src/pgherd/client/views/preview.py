@@ -26,6 +26,7 @@ from pgherd.client.settings import ASSUMED, UnknownSettings, defaults, of_cluste
 from pgherd.client.views.outside import NamedOrPublished, Outside, SurroundingsOrPublished, TeamsOrPublished
 from pgherd.client.views.overview import find
 from pgherd.client.views.source_objects import fill_followers, fill_partner, fill_source
+from pgherd.client.views.templates import consequences
 from pgherd.client.views.untried import untried
 from pgherd.conditions.details import details_of
 from pgherd.desired.databases.secrets import role_secrets
@@ -115,6 +116,8 @@ class ClusterPreview:
     """The edits of the manifest, in the words that the history will use."""
     ends_protection: bool = False
     """True if the edit turns ``spec.deletionProtection`` off."""
+    for_branches: tuple[str, ...] = ()
+    """The edit's effects on templates and branches. Their steps are planned elsewhere."""
 
     @property
     def headline(self) -> str:
@@ -183,11 +186,12 @@ async def preview_cluster(
     durations = Durations(measured(entries), pauses(entries))
     ahead = forecast(result, config, now, durations)
     at_once = _at_once(ahead, partial(forecast, config=config, now=now, measured=durations), result, now)
-    edits, ends_protection = await _edits(session, resource, scenario)
-    dropped = sum(warning.reason == DESTROYS_TENANT for warning in planned.advice)
+    edits, ends_protection, for_branches = await _edits(session, resource, scenario)
+    dropped = sum(warning.reason == DESTROYS_TENANT for warning in planned.advice) + sum(for_branches.values())
     ahead = replace(ahead, refusal=await _refusal(session, planned, ahead, scenario), dropped_tenants=dropped)
     intent = tuple(map(of_edit, edits))
-    return ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking, intent, ends_protection)
+    preview = ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking, intent, ends_protection)
+    return replace(preview, for_branches=tuple(for_branches))
 
 
 def _unsimulated(planned: PlannedPass) -> Forecast:
@@ -212,16 +216,18 @@ async def _refusal(session: Session, planned: PlannedPass, ahead: Forecast, scen
     return str(held) if len(versions) > 1 else ""
 
 
-async def _edits(session: Session, edited: PostgresqlResource, scenario: Scenario) -> tuple[tuple[Edit, ...], bool]:
-    """Return the scenario's edits of the stored manifest, and True if they end its deletion protection."""
+async def _edits(
+    session: Session, edited: PostgresqlResource, scenario: Scenario
+) -> tuple[tuple[Edit, ...], bool, dict[str, bool]]:
+    """Return the scenario's edits, True if they end the deletion protection, and their effects on branches."""
     if scenario.manifest is None and scenario.patch is None:
-        return (), False
+        return (), False, {}
     spec = fields(edited.spec)
     stored = await session.kube.find(POSTGRESQLS.at(*edited.key))
     if stored is None:
-        return (creation_of(spec), *contents_of(spec)), False
+        return (creation_of(spec), *contents_of(spec)), False, dict(consequences({}, spec))
     before, ends_protection = fields(stored.spec), is_protected(stored) and not is_protected(edited)
-    return edits_between(before, spec), ends_protection
+    return edits_between(before, spec), ends_protection, dict(consequences(before, spec))
 
 
 async def _resource(session: Session, name: str, scenario: Scenario) -> PostgresqlResource:

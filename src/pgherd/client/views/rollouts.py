@@ -11,6 +11,7 @@ import msgspec
 from pgherd.client.objects import Object, conditions_of
 from pgherd.client.session import ReadingSession
 from pgherd.client.views.overview import describe_deletion, unprocessed
+from pgherd.client.views.templates import awaited
 from pgherd.conditions.details import details_of
 from pgherd.conditions.names import ConditionType, Reason
 from pgherd.errors import Forbidden
@@ -119,7 +120,10 @@ def _state(resource: Object) -> tuple[RolloutState, str]:
     if condition is None:
         return RolloutState.FAILED, "its status lacks the condition RolledOut. To fix: update the operator"
     if condition.get("status") == "True":
-        return RolloutState.DONE, ""
+        if (template := awaited(resource)) is None:
+            return RolloutState.DONE, ""
+        message, needs_user = template
+        return (RolloutState.FAILED if needs_user else RolloutState.IN_PROGRESS), message
     if details_of([condition], ConditionType.ROLLED_OUT).awaits_window and _ignores_windows(resource):
         return RolloutState.IN_PROGRESS, "the operator has not yet seen that maintenance windows are ignored"
     return _STATES.get(condition.get("reason", ""), RolloutState.IN_PROGRESS), str(condition.get("message", ""))

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from pgherd.api import quantity
+from pgherd.desired.context import Context
 from pgherd.desired.tenants.offer import Offer, offer_of
 from pgherd.facts.certificates import ServerIdentity
+from pgherd.facts.databases.template_facts import Storage
 from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.objects.tenants import Answer, TenantReason
+from pgherd.facts.reports.data_volume import data_volume
 from pgherd.facts.reports.inspection import inspection
 from pgherd.facts.reports.replication_reports import replication_report
 from pgherd.facts.unknown import Unknown
@@ -35,6 +39,9 @@ class Host:
     """The server from which a standby cluster's tenants are listed."""
     has_second_writer: bool = False
     """True if the other cluster of a pair accepts writes too."""
+    primary: str = ""
+    """The name of the primary's pod."""
+    storage: Storage = field(default_factory=Storage)
 
     def with_warning(self, answer: Answer) -> Answer:
         """Warn a served tenant of a second writer. Tenants cannot read the cluster's status."""
@@ -86,4 +93,15 @@ def host_of(planned: PlannedPass, *, access: bool) -> Host | Unknown:
         is_importing=context.postgresql.spec.import_ is not None,
         standby_leader=address if access and context.is_standby else None,
         has_second_writer=has_second_writer(observed) or bool(replication and replication.second_writer),
+        primary=leader.name if leader else "",
+        storage=_storage(planned, context),
     )
+
+
+def _storage(planned: PlannedPass, context: Context) -> Storage:
+    """Return the primary's volume. If its image reports none, only the requested size and the copies count."""
+    leader, has_replicas = planned.observed.leader, (planned.desired_members or 0) > 1
+    if (volume := data_volume(leader.member if leader else None)) is None:
+        return Storage(size=int(quantity.parse(context.postgresql.spec.volume.size)), has_replicas=has_replicas)
+    size = volume.size * 2**20
+    return Storage(size=size, used=size * volume.used // 100, has_replicas=has_replicas)

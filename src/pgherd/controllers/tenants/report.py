@@ -1,25 +1,28 @@
-"""Writes the status and the events of ``PostgresDatabase`` objects, and the list of tenants in a cluster's status."""
+"""Writes the status and the events of ``PostgresDatabase`` objects, and the lists in a cluster's status."""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from typing import Any
 
 import msgspec
 
 from pgherd.errors import Conflict, NotFound
 from pgherd.facts.databases.ownership import TenantRecord
+from pgherd.facts.key import Key
 from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.facts.objects.shared_objects import ObjectReference
-from pgherd.facts.objects.tenants import DatabaseRequest, ListedTenant, RequestStatus
+from pgherd.facts.objects.tenants import DatabaseRequest, RequestStatus
+from pgherd.facts.objects.view import Part, View
 from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube
-from pgherd.kube.events import Recorder
-from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRESQLS
+from pgherd.kube.events import NORMAL, WARNING, Recorder
+from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRESQLS, Resource
 from pgherd.plan.tenants.status import STALLED
-from pgherd.plan.tenants.steps import CreateClosedDatabase, TenantStep
+from pgherd.plan.tenants.steps import CreateClosedDatabase, TakeSpare, TenantStep
 
 logger = logging.getLogger(__name__)
 
@@ -34,8 +37,9 @@ class TenantReporter:
         """Log the start of a step, and warn if it replaces lost data."""
         logger.info("PostgresDatabase %s: %s", record.owner, step.describe())
         request = self.caches.get(POSTGRES_DATABASES, *record.owner)
-        if request is not None and isinstance(step, CreateClosedDatabase) and step.is_lost:
-            problem = f"database {record.database} no longer exists, and is created empty"
+        if request is not None and isinstance(step, CreateClosedDatabase | TakeSpare) and step.is_lost:
+            successor = "copied from its template again" if isinstance(step, TakeSpare) else "created empty"
+            problem = f"database {record.database} no longer exists, and is {successor}"
             self._warn(request, "DatabaseLost", f"{problem}. The cluster's owner can get its data with pgherd recover")
 
     async def write_status(self, request: DatabaseRequest, status: RequestStatus) -> None:
@@ -48,17 +52,23 @@ class TenantReporter:
             if (stalled := status.condition(STALLED)) is not None and stalled.status == "True":
                 self._warn(request, stalled.reason, stalled.message)
 
-    async def write_list(self, cluster: PostgresqlResource, tenants: Sequence[ListedTenant]) -> None:
-        patch = {"status": {"tenants": msgspec.to_builtins(tenants) or None}}
+    async def write_list(self, cluster: PostgresqlResource, name: str, entries: Sequence[Part]) -> None:
+        """Replace the list ``name`` in a cluster's status."""
+        patch = {"status": {name: msgspec.to_builtins(entries) or None}}
         with suppress(NotFound):
             await self.kube.patch(POSTGRESQLS.at(*cluster.key), patch, subresource="status")
 
+    def tell(self, clusters: Iterable[Key], reason: str, message: str, *, is_warning: bool = False) -> None:
+        """Record an event on each of the clusters that exists."""
+        for cluster in filter(None, (self.caches.get(POSTGRESQLS, *key) for key in clusters)):
+            self.recorder.record(_reference(POSTGRESQLS, cluster), WARNING if is_warning else NORMAL, reason, message)
+
     def _warn(self, request: DatabaseRequest, reason: str, message: str) -> None:
-        about = ObjectReference(
-            api_version=POSTGRES_DATABASES.api_version,
-            kind=POSTGRES_DATABASES.kind,
-            namespace=request.metadata.namespace,
-            name=request.metadata.name,
-            uid=request.metadata.uid,
-        )
-        self.recorder.record(about, "Warning", reason, message)
+        self.recorder.record(_reference(POSTGRES_DATABASES, request), WARNING, reason, message)
+
+
+def _reference(resource: Resource[Any], view: View) -> ObjectReference:
+    namespace, name = view.key
+    return ObjectReference(
+        api_version=resource.api_version, kind=resource.kind, namespace=namespace, name=name, uid=view.metadata.uid
+    )

@@ -9,10 +9,11 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
+from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from functools import partial
+from functools import cached_property, partial
 
 from msgspec.structs import replace
 
@@ -21,8 +22,11 @@ from pgherd.controllers.current import CLUSTER
 from pgherd.controllers.tenants.host import Host, host_of
 from pgherd.controllers.tenants.lineages import Lineages
 from pgherd.controllers.tenants.report import TenantReporter
+from pgherd.controllers.tenants.sources import Sources, last_report, source_of
+from pgherd.controllers.tenants.templates import TemplateRounds
 from pgherd.controllers.tenants.visits import RECHECK, Visit, Visitor
 from pgherd.desired.tenants.admission import admit
+from pgherd.desired.tenants.branches import Circumstances
 from pgherd.desired.tenants.offer import Offer
 from pgherd.desired.tenants.pair import Lineage, Pair
 from pgherd.desired.tenants.tenant import Tenant
@@ -30,6 +34,7 @@ from pgherd.errors import DatabaseError, KubernetesError, NotLeading, PgherdErro
 from pgherd.facts.databases.ownership import Ownership, TenantRecord
 from pgherd.facts.key import Key
 from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.templates import listed_templates
 from pgherd.facts.objects.tenants import (
     Answer,
     DatabaseRequest,
@@ -40,12 +45,12 @@ from pgherd.facts.objects.tenants import (
 )
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.queue import Queue, work
-from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRESQLS, SECRETS
+from pgherd.kube.resources import PODS, POSTGRES_DATABASES, POSTGRESQLS, SECRETS
 from pgherd.kube.store import Change
 from pgherd.lanes import computed
 from pgherd.observe.tenants import TenantReader
 from pgherd.plan.tenants.directions import with_directions
-from pgherd.plan.tenants.removal import held_records, list_tenants
+from pgherd.plan.tenants.removal import ended_branches, held_records, list_tenants
 from pgherd.plan.tenants.status import request_status, stalls_at
 from pgherd.planning.passes import PlannedPass
 from pgherd.postgres.connection import Address, connect
@@ -78,13 +83,21 @@ class TenantRounds:
     visits: dict[Key, dict[TenantRecord, Visit]] = field(default_factory=dict, repr=False)
     lineages: Lineages = field(default_factory=Lineages, repr=False)
 
+    @cached_property
+    def templates(self) -> TemplateRounds:
+        sources = Sources(self.reader.caches)
+        return TemplateRounds(self.clients, self.reporter, sources, self.hosts, self.queue.add, self.request_pass)
+
     def on_change(self, change: Change) -> None:
-        """Queue the clusters of a changed object or Secret, and a deleted cluster."""
-        caches, touched = self.reader.caches, set[Key]()
+        """Queue the clusters of a changed object or Secret, a deleted cluster, and the receivers of a new report."""
+        caches, touched, sources = self.reader.caches, set[Key](), self.templates.sources
+        if change.resource is PODS and last_report(change.old) != last_report(change.new):
+            self._wake(receiver for key in change.clusters for receiver in sources.receivers(key))
         if change.resource in (POSTGRESQLS, POSTGRES_DATABASES) and change.new is None:
             touched |= {key for key in change.clusters if key in self.hosts or self.reader.requests(key)}
         if change.resource is POSTGRESQLS and change.new is None:
             touched.update(*(self.lineages.put(key, None) for key in change.clusters))
+            self._wake(receiver for key in change.clusters for receiver in sources.put(key, None))
         for view in filter(None, (change.old, change.new)):
             if isinstance(view, DatabaseRequest):
                 touched |= {*view.clusters, *self.lineages.concerned_with(view.key)}
@@ -96,19 +109,27 @@ class TenantRounds:
 
     async def follow(self, planned: PlannedPass, *, access: bool) -> None:
         """Take over the result of a pass, and queue a round if the cluster has anything to do with tenants."""
-        key, context = planned.observed.key, planned.context
-        consents = context is not None and context.postgresql.spec.tenants is not None
-        if consents or self.reader.requests(key) or listed_tenants(planned.observed.resource):
+        key, resource = planned.observed.key, planned.observed.resource
+        spec = planned.context.postgresql.spec if planned.context else None
+        consents = spec is not None and (spec.tenants is not None or bool(spec.templates))
+        if consents or self.reader.requests(key) or listed_tenants(resource) or listed_templates(resource):
             self.hosts[key] = await computed(host_of, planned, access=access)
-            self.queue.add(key)
+            self._wake([key])
         else:
             self._evict(key)
+        self._wake(self.templates.sources.put(key, await source_of(planned, access=access)))
         for other in self.lineages.follow(planned):
             self.queue.add(other)
 
     async def run(self) -> None:
         """Work until cancelled. Raises NotLeading."""
-        await work(self.queue, self.reconcile, WORKERS)
+        tasks = [asyncio.create_task(work(one.queue, one.reconcile, WORKERS)) for one in (self, self.templates)]
+        try:
+            await asyncio.gather(*tasks)
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
 
     async def reconcile(self, key: Key) -> None:
         """Run one round, and schedule the next."""
@@ -122,6 +143,12 @@ class TenantRounds:
         else:
             self.queue.reset_backoff(key)
 
+    def _wake(self, clusters: Iterable[Key]) -> None:
+        """Queue both kinds of rounds."""
+        for key in clusters:
+            self.queue.add(key)
+            self.templates.queue.add(key)
+
     async def _round(self, key: Key) -> None:
         host, requests = self._host(key), self.reader.requests(key)
         if host is None:
@@ -134,7 +161,8 @@ class TenantRounds:
         if isinstance(ownership, Ownership) and isinstance(host.address, Address):
             await self._serve_all(host, host.address, ownership)
             return
-        await self._direct(key, requests, await computed(admit, requests, host.offer, ownership, ()))
+        decisions = await computed(admit, requests, host.offer, ownership, (), Circumstances(datetime.now(UTC)))
+        await self._direct(key, requests, decisions)
         if host.standby_leader is not None:
             await self._list_standby(host, host.standby_leader)
 
@@ -174,31 +202,44 @@ class TenantRounds:
         key, offer = host.offer.cluster, host.offer
         before = listed_tenants(self.reader.caches.get(POSTGRESQLS, *key))
         requests, recorded = self.reader.requests(key), await self.reader.recorded(ownership.records)
-        pair = self._pair(key)
+        pair, circumstances = self._pair(key), self._circumstances(offer, ownership, recorded.definition)
         held = await computed(held_records, offer, pair, ownership, recorded)
-        decisions = await computed(admit, requests, offer, ownership, held)
+        decisions = await computed(admit, requests, offer, ownership, held, circumstances)
         listed = await computed(list_tenants, offer, pair, ownership, recorded, before)
+        serves = bool(offer.consent.namespaces or before)  # a clone does not, and keeps the branches that it has copied
+        ended = await computed(ended_branches, listed, decisions, recorded, ownership, circumstances) if serves else {}
         if self.lineages.note_unserved(key, (one.owner for one in listed if listed[one].state != TenantState.SERVED)):
             self.queue.add_after(key, SOON)  # their events went unheard until now
 
         tenants = [one for one in decisions.values() if isinstance(one, Tenant)]
-        logins = {tenant.record.role for tenant in tenants}
+        logins = {*(tenant.record.role for tenant in tenants), *(record.role for record in ended)}
         released = [one for one in listed if listed[one].state == TenantState.RELEASED and one.role not in logins]
-        visits = self._visits_of(key, [*(tenant.record for tenant in tenants), *released])
+        visits = self._visits_of(key, [*(tenant.record for tenant in tenants), *released, *ended])
         tenants.sort(key=lambda tenant: _urgency(tenant, visits.get(tenant.record)))
 
         deadline = time.monotonic() + TIME_SLICE
         announce = self.reporter.announce
         visitor = Visitor(self.clients, self.reader, host, pair, address, ownership, visits, announce, deadline)
-        await _together(partial(self._serve, visitor, tenant) for tenant in tenants)
-        await _together(partial(self._remove, visitor, record, listed[record]) for record in released)
+        await self._serve_tenants(visitor, tenants)
         await self._refuse(requests, decisions)
-        if offer.consent.namespaces or before:
+        removals = [partial(visitor.remove, one, keeps_login=bool(listed[one].keeps_login)) for one in released]
+        removals += [partial(visitor.drop, one, reason, recorded.objects[one.owner]) for one, reason in ended.items()]
+        await _together(partial(self._remove, key, removal) for removal in removals)
+        await _together(partial(self._expire, visitor, one) for one in requests if _is_expired(decisions[one.key]))
+        if serves:
             await self._list(host, before, [_with_error(listed[one], visits.get(one), decisions) for one in listed])
 
         waits = [visit.seconds_left(host) for visit in visits.values()] + ([] if host.digest else [RECHECK])
+        expiries = (record.branch.expires for record in ownership.records if record.branch and record not in ended)
+        waits += [(expiry - circumstances.now).total_seconds() for expiry in expiries if serves]
         if waits:
             self.queue.add_after(key, max(min(waits), TIME_SLICE))
+
+    def _circumstances(self, offer: Offer, ownership: Ownership, definition: str) -> Circumstances:
+        sources = {one.source for one in offer.templates.values()}
+        sources |= {one.branch.source for one in ownership.records if one.branch and one.branch.source}
+        withdrawn = {one for one in sources if self.templates.sources.is_withdrawn(one, offer.cluster)}
+        return Circumstances(datetime.now(UTC), definition, withdrawn)
 
     async def _direct(self, key: Key, requests: Sequence[DatabaseRequest], decisions: Decisions) -> None:
         """Answer the objects of a cluster that accepts no writes, and say which one does."""
@@ -233,15 +274,37 @@ class TenantRounds:
         self.visits[key] = {record: known[record] for record in records if record in known}
         return self.visits[key]
 
-    async def _serve(self, visitor: Visitor, tenant: Tenant) -> None:
-        if (answer := await visitor.serve(tenant)) is None:
-            self.queue.add_after(tenant.offer.cluster, SOON)
-        else:
-            await self._report(tenant.request, visitor.host.with_warning(answer), tenant)
+    async def _serve_tenants(self, visitor: Visitor, tenants: Sequence[Tenant]) -> None:
+        """Visit the tenants, and tell the templates how many still need a spare, or that one was taken."""
+        key, demand = visitor.host.offer.cluster, self.templates.demand
+        await _together(partial(self._serve, visitor, tenant) for tenant in tenants)
+        without = (one for one in tenants if one.spare is not None and one.spare not in visitor.taken)
+        waiting = Counter(one.manifest.spec.from_ or "" for one in without)
+        if visitor.taken or waiting != demand.get(key, {}):
+            demand[key] = waiting
+            self.templates.queue.add(key)
 
-    async def _remove(self, visitor: Visitor, record: TenantRecord, entry: ListedTenant) -> None:
-        if await visitor.remove(record, keeps_login=bool(entry.keeps_login)) is None:
-            self.queue.add_after(visitor.host.offer.cluster, SOON)
+    async def _serve(self, visitor: Visitor, tenant: Tenant) -> None:
+        key = tenant.offer.cluster
+        if (answer := await visitor.serve(tenant)) is None:
+            self.queue.add_after(key, SOON)
+            return
+        for one in listed_templates(self.reader.caches.get(POSTGRESQLS, *key)) if tenant.spare == "" else ():
+            if one.name == tenant.manifest.spec.from_ and one.copy_problem:
+                answer = Answer(answer.reason, f"{answer.message}. In cluster {key}, {one.copy_problem}")
+        await self._report(tenant.request, visitor.host.with_warning(answer), tenant)
+
+    async def _remove(self, key: Key, removal: Callable[[], Awaitable[Answer | None]]) -> None:
+        if await removal() is None:
+            self.queue.add_after(key, SOON)
+            self.templates.queue.add(key)  # for the number of branches, and the space
+
+    async def _expire(self, visitor: Visitor, request: DatabaseRequest) -> None:
+        try:
+            await visitor.delete_secret(request)
+        except KubernetesError as error:  # a policy of one namespace must not end the round
+            logger.warning("%s", error)
+            self.queue.add_after(request.cluster, error.retry_after or RETRY)
 
     async def _refuse(self, requests: Iterable[DatabaseRequest], decisions: Decisions) -> None:
         answers = ((request, decisions[request.key]) for request in requests)
@@ -260,14 +323,19 @@ class TenantRounds:
 
     async def _list(self, host: Host, before: Sequence[ListedTenant], listed: Sequence[ListedTenant]) -> None:
         if list(before) != listed and host.is_current(self.reader.caches):
-            await self.reporter.write_list(host.resource, listed)
+            await self.reporter.write_list(host.resource, "tenants", listed)
             if {one.namespace for one in before} != {one.namespace for one in listed}:
                 self.request_pass(host.offer.cluster)  # for its NetworkPolicy
 
     def _evict(self, key: Key) -> None:
         self.hosts.pop(key, None)
         self.visits.pop(key, None)
+        self.templates.evict(key)
         self.lineages.note_unserved(key, ())
+
+
+def _is_expired(decision: Tenant | Answer) -> bool:
+    return isinstance(decision, Answer) and decision.reason is TenantReason.EXPIRED
 
 
 def _urgency(tenant: Tenant, last: Visit | None) -> tuple[bool, float]:

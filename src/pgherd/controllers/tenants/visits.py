@@ -10,9 +10,11 @@ import logging
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import groupby
 
 from pgherd.act.clients import Clients
+from pgherd.act.objects import delete
 from pgherd.act.tenants import run_tenant_step
 from pgherd.controllers.tenants.host import Host
 from pgherd.desired.tenants.pair import Pair
@@ -20,17 +22,19 @@ from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import Conflict, DatabaseError, NotLeading, PgherdError, Unreachable
 from pgherd.facts.databases.ownership import OwnedRole, Ownership, TenantRecord
 from pgherd.facts.databases.tenant_facts import TenantFacts, TenantSecrets
-from pgherd.facts.objects.tenants import Answer, TenantReason
+from pgherd.facts.objects.tenants import Answer, DatabaseRequest, TenantReason
 from pgherd.facts.secret import Secret
-from pgherd.kube.resources import POSTGRES_DATABASES
+from pgherd.facts.unknown import Unknown
+from pgherd.kube.resources import POSTGRES_DATABASES, SECRETS
 from pgherd.observe.databases import CACHE_TTL
 from pgherd.observe.passwords import password_fits
 from pgherd.observe.tenants import TenantReader, impatient_session, read_inside
 from pgherd.plan.databases.sql_steps import SqlStep
+from pgherd.plan.steps import Delete
 from pgherd.plan.tenants.hold import hold_of
 from pgherd.plan.tenants.removal import removal_steps
-from pgherd.plan.tenants.serving import desired_password, plan_tenant
-from pgherd.plan.tenants.steps import TenantStep
+from pgherd.plan.tenants.serving import awaited_copy, desired_password, plan_tenant
+from pgherd.plan.tenants.steps import DropBranch, TakeSpare, TenantStep
 from pgherd.postgres.connection import Address
 from pgherd.postgres.ownership import read_ownership
 from pgherd.postgres.passwords import draw_password
@@ -80,9 +84,13 @@ class Visitor:
     visits: dict[TenantRecord, Visit]
     starting: Callable[[TenantRecord, TenantStep], None]
     deadline: float
+    taken: set[str] = field(default_factory=set)
+    """The spares that have become branches in this round."""
 
     async def serve(self, tenant: Tenant) -> Answer | None:
         """Bring a tenant to its desired state. None means that the next round must do it."""
+        if waiting := awaited_copy(tenant):
+            return waiting  # each copy causes a round, in which all others would ask the API server for their Secret
         inputs: tuple[object, ...] = ()
         try:
             secrets = await self.reader.secrets(tenant)
@@ -102,14 +110,38 @@ class Visitor:
     async def remove(self, record: TenantRecord, *, keeps_login: bool) -> Answer | None:
         """Apply ``spec.removal`` to a released tenant. None means that the next round must continue."""
         steps = tuple(removal_steps(record, self.host.offer, self.ownership, keeps_login=keeps_login))
+        return await self._take_away(record, steps, lambda now: not hold_of(now, record, self.host.offer, self.pair))
+
+    async def drop(self, record: TenantRecord, reason: str, seen: DatabaseRequest | Unknown | None) -> Answer | None:
+        """Drop a branch that has ended, if its object is still as it was ``seen``."""
+        step = DropBranch(reason)
+        return await self._take_away(record, (step,), None if isinstance(seen, Unknown) else partial(_is_same, seen))
+
+    async def delete_secret(self, request: DatabaseRequest) -> None:
+        """Delete the Secret of an expired object. Raises KubernetesError."""
+        namespace, name = request.metadata.namespace, request.status.secret
+        secret = self.reader.caches.get(SECRETS, namespace, name)
+        owner = secret.metadata.owner(POSTGRES_DATABASES.kind) if secret and not secret.metadata.deleting else None
+        if secret is not None and owner is not None and owner.uid == request.metadata.uid:
+            reason, uid = "its branch has expired", secret.metadata.uid
+            await delete(
+                self.clients.kube, Delete(reason=reason, kind="Secret", namespace=namespace, name=name, uid=uid)
+            )
+
+    async def _take_away(
+        self,
+        record: TenantRecord,
+        steps: tuple[TenantStep, ...],
+        allows: Callable[[DatabaseRequest | None], bool] | None,
+    ) -> Answer | None:
+        """Run the steps if the object ``allows`` it, as the API server has it now."""
         if not steps or self.host.pause(self.reader.caches):
             self.visits.pop(record, None)
             return Answer(TenantReason.AVAILABLE)
         if (known := self._known(record, steps)) or time.monotonic() > self.deadline:
             return known
         try:
-            request = await self.clients.kube.find(POSTGRES_DATABASES.at(*record.owner))
-            if not hold_of(request, record, self.host.offer, self.pair):
+            if allows is None or allows(await self._request(record)):
                 await self._act(record, steps)
         except NotLeading:
             raise
@@ -140,13 +172,13 @@ class Visitor:
         fits = stored is not None and isinstance(password, Secret) and await password_fits(role, stored, password)
         return TenantFacts(ownership, secrets, password, fits, await read_inside(self.address, tenant, ownership))
 
+    async def _request(self, record: TenantRecord) -> DatabaseRequest | None:
+        return await self.clients.kube.find(POSTGRES_DATABASES.at(*record.owner))
+
     async def _confirm_request(self, tenant: Tenant) -> None:
         """Ask the server, because the deletion of a Secret can arrive before that of its object."""
-        seen = tenant.request.metadata
-        now = await self.clients.kube.find(POSTGRES_DATABASES.at(*tenant.record.owner))
-        if now is None or now.metadata.deleting:
-            raise Outdated
-        if (now.metadata.uid, now.metadata.generation) != (seen.uid, seen.generation):
+        now = await self._request(tenant.record)
+        if now is None or now.metadata.deleting or not _is_same(tenant.request, now):
             raise Outdated
 
     async def _act(self, record: TenantRecord, steps: Sequence[TenantStep]) -> Ownership:
@@ -162,6 +194,8 @@ class Visitor:
                         raise Outdated
                     self.starting(record, step)
                     await run_tenant_step(self.clients.kube, conn, record, step)
+                    if isinstance(step, TakeSpare):
+                        self.taken.add(step.spare)
                 ownership = await read_ownership(conn, *names, assigned=assigned)
         return ownership
 
@@ -172,6 +206,7 @@ class Visitor:
             (offer.consent.connection_limit, offer.hosts, offer.authorities, offer.lookup),
             (self.address.host, self.host.started, self.host.pause(self.reader.caches)),
             (ownership.roles.get(tenant.record.role), ownership.databases.get(tenant.record.database)),
+            tenant.spare if tenant.record.role not in ownership.roles else None,
             secrets,
         )
 
@@ -184,6 +219,12 @@ class Visitor:
         failures = 0 if answer.reason is TenantReason.AVAILABLE else before + 1
         self.visits[record] = Visit(answer, inputs, self.host.digest, failures)
         return answer
+
+
+def _is_same(seen: DatabaseRequest | None, now: DatabaseRequest | None) -> bool:
+    if seen is None or now is None:
+        return seen is now
+    return (now.metadata.uid, now.metadata.generation) == (seen.metadata.uid, seen.metadata.generation)
 
 
 def _failure(record: TenantRecord, error: PgherdError) -> Answer:

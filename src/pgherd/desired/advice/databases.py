@@ -20,7 +20,8 @@ from pgherd.desired.databases.secrets import role_secrets, roles_without_secret
 from pgherd.desired.databases.user_options import password_sources, skipped_user_options
 from pgherd.desired.poolers.known_settings import KNOWN_SETTINGS
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, pooler_user_refused, poolers, reserved
-from pgherd.desired.tenants.checks import consent_faults
+from pgherd.desired.tenants.checks import consent_faults, removal_faults
+from pgherd.desired.tenants.templates import desired_templates
 from pgherd.errors import Fault
 from pgherd.facts.databases.catalogs import SEARCH_PATH, setting_values
 from pgherd.facts.secret import Secret
@@ -169,4 +170,10 @@ def _ends_with_line(password: Secret) -> bool:
 
 
 def tenants(ctx: Context) -> Iterator[FieldWarning]:
-    return (FieldWarning("TenantsNotServed", fault) for fault in consent_faults(ctx))
+    yield from (FieldWarning("TenantsNotServed", fault) for fault in consent_faults(ctx))
+    yield from (FieldWarning("RemovalSkipped", fault, skips=True) for fault in removal_faults(ctx))
+    templates = desired_templates(ctx).values()
+    yield from (FieldWarning("TemplateSkipped", one.fault, skips=True) for one in templates if one.fault)
+    if templates and ctx.postgresql.spec.tenants is None:
+        fault = Fault("spec.templates", "serves no namespace", "list those that may have branches in spec.tenants")
+        yield FieldWarning("TenantsNotServed", fault)

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from datetime import timedelta
 
-from pgherd.api.manifest.postgres_database import PostgresDatabase
+from pgherd.api.manifest.database_options import LocaleOptions
+from pgherd.api.manifest.postgres_database import PostgresDatabase, PostgresDatabaseSpec
+from pgherd.api.manifest.tenants import EMPTY
 from pgherd.desired.context import Context
 from pgherd.desired.databases.removal import named_databases
 from pgherd.desired.databases.roles import LONGEST_NAME
 from pgherd.desired.databases.rotation import rotated_logins
 from pgherd.desired.tenants.secret import USUAL_KEYS
 from pgherd.errors import Fault
-from pgherd.fields.paths import path_of
+from pgherd.fields.paths import path_of, shown
 from pgherd.fields.suggestions import nearest
 
 OLDEST_MAJOR = 15
@@ -39,6 +42,7 @@ def request_faults(manifest: PostgresDatabase) -> Iterator[Fault]:
         yield Fault("spec.secretName", "is not the name of a Secret", "begin and end it with a letter or a digit")
     if spec.password_from and spec.password_from.name == manifest.secret_name:
         yield Fault("spec.passwordFrom.name", "is the Secret that pgherd writes", "choose another spec.secretName")
+    yield from _branch_faults(spec)
     for key, source in (spec.secret_keys or {}).items():
         path = path_of(("spec", "secretKeys", key))
         if not _NAME.fullmatch(key):
@@ -48,6 +52,25 @@ def request_faults(manifest: PostgresDatabase) -> Iterator[Fault]:
         elif source not in USUAL_KEYS:
             near = nearest(source, USUAL_KEYS)
             yield Fault(path, "names no usual key", f"did you mean {near}?" if near else "write for example uri")
+
+
+def _branch_faults(spec: PostgresDatabaseSpec) -> Iterator[Fault]:
+    if spec.ttl is not None and spec.from_ is None:
+        yield Fault("spec.ttl", "applies only to a branch", f"remove it, or create the object with from: {EMPTY}")
+    elif spec.ttl is not None and spec.ttl <= timedelta():
+        yield Fault("spec.ttl", "is not positive", "write for example 48h")
+    for name, option in LocaleOptions.model_fields.items():
+        if spec.from_ not in (None, EMPTY) and getattr(spec, name) is not None:
+            yield Fault(f"spec.{option.alias or name}", "cannot differ from the template's", "remove it")
+
+
+def removal_faults(ctx: Context) -> Iterator[Fault]:
+    """Yield the entries of ``destroyDataOf`` that are meant as patterns."""
+    removal = ctx.postgresql.spec.removal
+    for index, name in enumerate(removal.destroy_data_of or () if removal else ()):
+        if "*" in name:
+            fix = f"list each name. A PostgresDatabase with from: {EMPTY} is dropped with its object, without an entry"
+            yield Fault(f"spec.removal.destroyDataOf[{index}]", "takes no wildcard", fix, shown(name))
 
 
 def consent_faults(ctx: Context) -> Iterator[Fault]:

@@ -17,7 +17,9 @@ from pgherd.desired.databases.removal import KEEP, action, named_databases, name
 from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.names import ServiceRole, pooler_name, service_name
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
+from pgherd.desired.tenants.templates import DesiredTemplate, desired_templates
 from pgherd.facts.key import Key
+from pgjobs.keys import REFRESH_TEMPLATES
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
 
@@ -40,6 +42,9 @@ class Offer:
     lookup: DesiredLookup | None
     password_method: str
     watched_label: str
+    templates: Mapping[str, DesiredTemplate]
+    refresh_request: str
+    """The value of the annotation that requests a refresh."""
 
     @property
     def its_owner(self) -> str:
@@ -97,4 +102,6 @@ def offer_of(ctx: Context, authorities: str = "") -> Offer:
         lookup=lookup if isinstance(lookup, DesiredLookup) else None,
         password_method=roles.method,
         watched_label=ctx.config.kubernetes.cluster_name_label,
+        templates=desired_templates(ctx),
+        refresh_request=ctx.annotations.get(REFRESH_TEMPLATES, ""),
     )

@@ -14,12 +14,16 @@ from pgherd.facts.objects.tenants import DatabaseRequest
 
 @dataclass(frozen=True)
 class Tenant:
-    """``record`` names the database and the login that the object has, or may take."""
+    """``record`` names the database and the login that the object has, or may take.
+
+    A new branch takes the database ``spare``. It waits while that is empty.
+    """
 
     request: DatabaseRequest
     manifest: PostgresDatabase
     record: TenantRecord
     offer: Offer
+    spare: str | None = None
 
     @property
     def was_served(self) -> bool:

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import astuple, dataclass, field
 from functools import cached_property
 
+from pgherd.facts.databases.branches import SPARE_PREFIX, TEMPLATE_PREFIX
 from pgherd.facts.databases.contents import Contents
 from pgherd.facts.databases.ownership import TenantRecord
 from pgherd.facts.databases.schemas import Installable
@@ -108,14 +109,13 @@ class DatabaseFacts:
 
     @property
     def is_entered(self) -> bool:
-        """True if the operator may manage objects in this database. The two ``initdb`` templates are left alone."""
-        return self.allows_connections and self.name not in ("template0", "template1")
+        """True if the operator may manage objects in this database. Templates and spares are left alone."""
+        is_template = self.name in ("template0", "template1") or self.name.startswith((TEMPLATE_PREFIX, SPARE_PREFIX))
+        return self.allows_connections and not is_template
 
 
 CLOSED_PUBLIC_SCHEMA = 15
 """The first major version in which only the owner of a database may create objects in its schema ``public``."""
-INVALID_DATABASE = -2
-"""The connection limit of a database whose DROP was interrupted."""
 
 
 @dataclass(frozen=True)

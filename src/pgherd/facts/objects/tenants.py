@@ -25,6 +25,7 @@ class TenantReason(StrEnum):
     LIMIT_REACHED = "LimitReached"
     INVALID = "Invalid"
     FAILED = "Failed"
+    EXPIRED = "Expired"
 
     @property
     def is_error(self) -> bool:
@@ -52,6 +53,7 @@ class RequestStatus(Part, frozen=True, kw_only=True):
     served_by: str = ""
     database: str = ""
     secret: str = ""
+    expires: str | None = None
     conditions: tuple[TimedCondition, ...] = ()
 
     def condition(self, kind: str) -> TimedCondition | None:
@@ -114,6 +116,8 @@ class ListedTenant(Part, frozen=True, kw_only=True, omit_defaults=True):
     message: str = ""
     definition: str = ""
     keeps_login: bool | None = None
+    origin: str = msgspec.field(default="", name="from")
+    expires: str = ""
 
     @property
     def ownership(self) -> str:

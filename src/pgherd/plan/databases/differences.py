@@ -19,7 +19,6 @@ from pgherd.desired.databases.roles import ACTS_AS, DesiredRole, DesiredRoles, d
 from pgherd.desired.databases.search_paths import OWN_PATH
 from pgherd.desired.databases.secrets import RoleOrigin, role_secrets
 from pgherd.facts.databases.catalogs import (
-    INVALID_DATABASE,
     SEARCH_PATH,
     Catalogs,
     DatabaseFacts,
@@ -27,6 +26,7 @@ from pgherd.facts.databases.catalogs import (
     RoleFacts,
     setting_values,
 )
+from pgherd.facts.databases.ownership import INVALID_DATABASE
 from pgherd.facts.objects.logins import login_role
 from pgherd.plan.databases.earlier_logins import logins_of_roles
 from pgherd.plan.databases.login_limits import lockouts

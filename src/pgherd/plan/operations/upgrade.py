@@ -44,6 +44,7 @@ from pgherd.plan.operations.switch import (
     is_replaced,
     origin,
 )
+from pgherd.plan.operations.version import kept_templates
 from pgherd.plan.windows import held_until_window
 from pgjobs import Goal, Request
 from pgjobs import Phase as JobPhase
@@ -125,8 +126,10 @@ def _switch(cluster: Cluster, operation: PostgresOperation, begun: OperationStep
 
 
 def _refusal(cluster: Cluster, operation: PostgresOperation) -> Progress | None:
-    """Keep an upgrade from beginning that the manifest does not request."""
+    """Keep an upgrade from beginning that the manifest does not request, or that templates prevent."""
     target, version = operation.spec.arguments["to"], raised_version(cluster.context)
+    if target != cluster.context.server_version and (obstacle := kept_templates(cluster)):
+        return failed(obstacle)
     if only_checks(operation) or (version is not None and version[1] == target):
         return None
     if not cluster.context.server_version:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from pgherd.api.operation import GROUP, KIND, VERSION, Phase
 from pgherd.desired.version import may_upgrade, raised_version
 from pgherd.facts.objects.operations import PostgresOperation
+from pgherd.facts.objects.templates import listed_templates
 from pgherd.fields.operation_kinds import KINDS
 from pgherd.plan.annotate import annotate_cluster
 from pgherd.plan.cluster import Cluster
@@ -48,6 +49,9 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
     if reason := _refusal(cluster, annotations.get(UPGRADE_FAILED_AT, "")):
         yield Blocked(subject, f"{reason}; the members keep {present}", needs_user=UPGRADE_FAILED_AT in annotations)
         return
+    if obstacle := kept_templates(cluster):
+        yield Blocked(subject, obstacle, needs_user=True)
+        return
     if annotations.get(LOGICAL_UPGRADE) == target:
         fix = "To fix: set spec.postgresql.version to the running version, or run pgherd upgrade again"
         yield Blocked(subject, f"the operation of its logical upgrade is gone. {fix}", needs_user=True)
@@ -58,6 +62,13 @@ def plan_version(cluster: Cluster) -> Iterator[Step | Blocked]:
     name = upgrade_name(cluster.observed.key.name, target, operations)
     manifest = operation_manifest(cluster, name, "Upgrade", {"from": present, "to": target})
     yield CreateOperation(reason=f"spec.postgresql.version is {target}, and {present} runs", manifest=manifest)
+
+
+def kept_templates(cluster: Cluster) -> str:
+    """Return why templates prevent an upgrade; empty if there are none."""
+    if not (cluster.context.postgresql.spec.templates or listed_templates(cluster.observed.resource)):
+        return ""
+    return "an upgrade cannot carry closed databases. To fix: remove spec.templates until it has ended; branches stay"
 
 
 def _strategy_record(cluster: Cluster, target: str | None) -> Iterator[PatchObject]:

@@ -5,27 +5,30 @@ Invariants:
 * An absent object releases its database only if this cluster has seen it under the present CRD, or if the cluster's
   owner says so. After a disaster or the deletion of the CRD, it is merely missing.
 * Nothing is released that an object holds, or may hold, through a partner (:mod:`pgherd.plan.tenants.hold`).
-* Only ``destroyDataOf`` drops data.
+* Only ``destroyDataOf`` drops data, or the record of a branch (:func:`ended_branches`).
 * By default, a release disables the login. An update of the operator or a copy of the data disables none.
 * The login outlasts its database, because it carries the record.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 from pgherd.desired.databases.removal import DISABLE, DROP
+from pgherd.desired.tenants.branches import Circumstances, is_broken
 from pgherd.desired.tenants.offer import Offer
 from pgherd.desired.tenants.pair import Pair, Past
+from pgherd.desired.tenants.tenant import Tenant
 from pgherd.facts.databases.ownership import Ownership, TenantRecord
 from pgherd.facts.databases.tenant_facts import RecordedObjects
 from pgherd.facts.key import Key
-from pgherd.facts.objects.tenants import DatabaseRequest, ListedTenant, TenantState
+from pgherd.facts.objects.tenants import Answer, DatabaseRequest, ListedTenant, TenantReason, TenantState
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.databases.access_steps import CloseDatabase, DropDatabase
 from pgherd.plan.databases.sql_steps import AlterRole, DropRole, SqlStep
 from pgherd.plan.tenants.hold import Hold, hold_of
 from pgjobs.keys import TENANTS_REVIEWED
+from pgjobs.values import format_time
 
 _REASON = "its tenant is released, and spec.removal applies"
 
@@ -39,7 +42,9 @@ def list_tenants(
     for record in ownership.records:
         request, last = recorded.objects[record.owner], earlier.get((record.owner, record.database))
         present = recorded.definition or "unread"
-        seen_under = present if isinstance(request, DatabaseRequest) else last.definition if last else ""
+        # A short job can delete its branch before the list names it.
+        at_creation = (record.branch.definition or "unread") if record.branch else ""
+        seen_under = present if isinstance(request, DatabaseRequest) else last.definition if last else at_creation
         state, message = _state(record, request, offer, pair, was_seen=seen_under == present)
         if state is not TenantState.SERVED and not ownership.has_data(record):
             message += "; only its login is left"
@@ -51,8 +56,40 @@ def list_tenants(
             message=message,
             definition=seen_under,
             keeps_login=state is not TenantState.SERVED and _kept_login(last, offer),
+            origin=record.branch.origin if record.branch else "",
+            expires=format_time(record.branch.expires) if record.branch else "",
         )
     return listed
+
+
+def ended_branches(
+    listed: Mapping[TenantRecord, ListedTenant],
+    decisions: Mapping[Key, Tenant | Answer],
+    recorded: RecordedObjects,
+    ownership: Ownership,
+    circumstances: Circumstances,
+) -> dict[TenantRecord, str]:
+    """Return the branches that must be dropped, each with the reason. An accepted object keeps its own."""
+    ended = {}
+    for record, entry in listed.items():
+        request, decision, branch = recorded.objects[record.owner], decisions.get(record.owner), record.branch
+        if branch is None or not ownership.confirms(record):
+            continue
+        if isinstance(decision, Tenant) and decision.record == record:
+            continue
+        is_own = isinstance(request, DatabaseRequest) and request.metadata.uid == branch.uid
+        is_expired = is_own and isinstance(decision, Answer) and decision.reason is TenantReason.EXPIRED
+        was_seen = entry.state == TenantState.RELEASED and entry.definition == (recorded.definition or "unread")
+        reasons = {
+            "it has expired": is_expired or branch.expires <= circumstances.now,
+            "its source no longer lists this cluster": branch.source in circumstances.withdrawn,
+            "its object was deleted": request is None and was_seen,
+            "its object was replaced": isinstance(request, DatabaseRequest) and not is_own,
+            "its database is lost": is_broken(record, ownership),
+        }
+        if reason := next((text for text, applies in reasons.items() if applies), ""):
+            ended[record] = reason
+    return ended
 
 
 def _kept_login(last: ListedTenant | None, offer: Offer) -> bool:

@@ -20,9 +20,9 @@ from pgherd.desired.tenants.hand_over import remaining_ties
 from pgherd.desired.tenants.secret import belongs_to, secret_data, secret_metadata
 from pgherd.desired.tenants.tenant import Tenant
 from pgherd.errors import Fault
-from pgherd.facts.databases.catalogs import INVALID_DATABASE, SEARCH_PATH, Catalogs, path_text, setting_values
+from pgherd.facts.databases.catalogs import SEARCH_PATH, Catalogs, path_text, setting_values
 from pgherd.facts.databases.contents import Contents
-from pgherd.facts.databases.ownership import OwnedDatabase, OwnedRole, Ownership
+from pgherd.facts.databases.ownership import INVALID_DATABASE, OwnedDatabase, OwnedRole, Ownership
 from pgherd.facts.databases.tenant_facts import TenantFacts, TenantSecrets
 from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.objects.tenants import Answer, TenantReason
@@ -37,7 +37,9 @@ from pgherd.plan.tenants.steps import (
     CreateClosedDatabase,
     CreateLogin,
     EnableLogin,
+    MoveExpiry,
     OpenPrivately,
+    TakeSpare,
     TenantStep,
     WriteSecret,
 )
@@ -115,16 +117,27 @@ def _server_obstacle(tenant: Tenant, ownership: Ownership) -> Answer | None:
         return Answer(TenantReason.FAILED, f"database {name} is invalid after an interrupted drop. To fix: {fix}")
     if lookup is not None and lookup.role not in ownership.roles:
         return Answer(TenantReason.WAITING_FOR_CLUSTER, f"the pooler of cluster {tenant.offer.cluster} has no role yet")
-    return None
+    return awaited_copy(tenant) if name not in ownership.databases else None
+
+
+def awaited_copy(tenant: Tenant) -> Answer | None:
+    """Return the answer to a new branch for which no spare is left."""
+    problem = f"waiting for a copy of template {tenant.manifest.spec.from_}"
+    return Answer(TenantReason.CREATING, problem) if tenant.spare == "" else None
 
 
 def _login(tenant: Tenant, ownership: Ownership) -> Iterator[TenantStep]:
     role, limit = ownership.roles.get(tenant.record.role), tenant.offer.consent.connection_limit or UNLIMITED
-    if role is None:
+    if role is None and tenant.spare:
+        yield TakeSpare(tenant.spare, is_lost=tenant.was_served)
+        role = OwnedRole(can_log_in=False)
+    elif role is None:
         yield CreateLogin()
         role = OwnedRole()
     elif role.record != tenant.record:
         yield AdoptLogin(role, _path_with_public(role))
+    elif role.record.comment != tenant.record.comment:
+        yield MoveExpiry()
     if not role.can_log_in or role.connection_limit != limit:
         yield EnableLogin(limit)
 
@@ -140,7 +153,8 @@ def _database(tenant: Tenant, ownership: Ownership) -> Iterator[TenantStep]:
     record, lookup = tenant.record, tenant.offer.lookup
     database = ownership.databases.get(record.database)
     if database is None:
-        yield CreateClosedDatabase(locale_of(tenant.manifest.spec), is_lost=tenant.was_served)
+        if tenant.spare is None:
+            yield CreateClosedDatabase(locale_of(tenant.manifest.spec), is_lost=tenant.was_served)
         database = OwnedDatabase(record.role, allows_connections=False)
     guests = (record.role, lookup.role) if lookup else (record.role,)
     is_open = database.allows_connections and database.connection_limit != 0

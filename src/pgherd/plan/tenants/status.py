@@ -30,9 +30,9 @@ def request_status(request: DatabaseRequest, answer: Answer, tenant: Tenant | No
     )
     if tenant is None or answer.reason is not TenantReason.AVAILABLE:
         return status
-    return replace(
-        status, served_by=status.cluster, database=tenant.record.database, secret=tenant.manifest.secret_name
-    )
+    record, secret = tenant.record, tenant.manifest.secret_name
+    expires = format_time(record.branch.expires) if record.branch else None
+    return replace(status, served_by=status.cluster, database=record.database, secret=secret, expires=expires)
 
 
 def stalls_at(status: RequestStatus) -> datetime | None:

@@ -1,5 +1,7 @@
 """The steps that only tenants have. Executed by :mod:`pgherd.act.tenants`, for the role and database of one record.
 
+The steps of templates are executed by :mod:`pgherd.act.templates`.
+
 Unlike the steps of a manifest, none of them falls back to changing an object that turns out to exist.
 """
 
@@ -7,6 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from pgherd.facts.databases.branches import TemplateRecord
 from pgherd.facts.databases.catalogs import DatabaseLocale
 from pgherd.facts.databases.ownership import OwnedRole
 from pgherd.plan.databases.sql_steps import SqlStep
@@ -33,6 +36,33 @@ class AdoptLogin:
 
     def describe(self) -> str:
         return "take over the owner of the assigned database"
+
+
+@dataclass(frozen=True)
+class TakeSpare:
+    """Give a spare's role and database the tenant's names and record, in one transaction. Both stay closed."""
+
+    spare: str
+    is_lost: bool
+
+    def describe(self) -> str:
+        return f"take the copy {self.spare}"
+
+
+@dataclass(frozen=True)
+class MoveExpiry:
+    def describe(self) -> str:
+        return "record the branch's new expiry"
+
+
+@dataclass(frozen=True)
+class DropBranch:
+    """Disconnect the clients of a branch, and drop its database and then its login."""
+
+    reason: str
+
+    def describe(self) -> str:
+        return f"drop the branch, because {self.reason}"
 
 
 @dataclass(frozen=True)
@@ -76,5 +106,64 @@ class WriteSecret:
         return f"write Secret/{self.manifest['metadata']['name']}"
 
 
-SharedStep = CreateLogin | AdoptLogin | EnableLogin | CreateClosedDatabase | OpenPrivately
+@dataclass(frozen=True)
+class BeginRefresh:
+    """Check the rules, create a private database with its login, and submit the job. ``room`` is in bytes."""
+
+    record: TemplateRecord
+    room: int
+
+    def describe(self) -> str:
+        return f"begin a refresh from {self.record.source}"
+
+
+@dataclass(frozen=True)
+class FinishRefresh:
+    """Disable the job's login, take the database from it, close that, and record it as ready."""
+
+    name: str
+    record: TemplateRecord
+
+    def describe(self) -> str:
+        return f"finish the refresh in {self.name}"
+
+
+@dataclass(frozen=True)
+class AbandonRefresh:
+    """Cancel the job, and drop its database. Without a ``problem``, the refresh is only no longer desired."""
+
+    name: str
+    record: TemplateRecord
+    problem: str = ""
+
+    def describe(self) -> str:
+        return f"drop the unfinished refresh in {self.name}"
+
+
+@dataclass(frozen=True)
+class PrepareSpare:
+    """Copy the database ``name``, give its objects to a new role, and close the copy."""
+
+    name: str
+    record: TemplateRecord
+    is_thin: bool
+
+    def describe(self) -> str:
+        return f"copy {self.name}"
+
+
+@dataclass(frozen=True)
+class DropCopy:
+    """Drop the database and the role of a template or a spare."""
+
+    name: str
+    reason: str
+
+    def describe(self) -> str:
+        return f"drop {self.name}, because {self.reason}"
+
+
+TemplateStep = BeginRefresh | FinishRefresh | AbandonRefresh | PrepareSpare | DropCopy
+BranchStep = TakeSpare | MoveExpiry | DropBranch
+SharedStep = CreateLogin | AdoptLogin | EnableLogin | CreateClosedDatabase | OpenPrivately | BranchStep
 TenantStep = SharedStep | WriteSecret | Delete | SqlStep

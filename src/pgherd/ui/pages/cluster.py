@@ -16,6 +16,7 @@ from pgherd.client.transfers.state import read_state
 from pgherd.client.views.overview import find, overview
 from pgherd.client.views.performance import read_incidents
 from pgherd.client.views.server_age import on_age
+from pgherd.client.views.templates import HEADER, cells, templates_of, tenant_note
 from pgherd.errors import PgherdError
 from pgherd.facts.temporary_clone import expiry_of, lifetime_of
 from pgherd.fields.operation_kinds import KINDS
@@ -54,6 +55,8 @@ async def cluster(request: PageRequest) -> Page:
             "key": key,
             "row": fleet.row(resource) if resource is not None else None,
             "facts": seen.status,
+            "tenant_note": tenant_note,
+            "templates": [dict(zip(HEADER, cells(one), strict=True)) for one in templates_of(seen.resource)],
             "conditions": {condition["type"]: condition for condition in seen.status.conditions},
             "outdated": on_age({"leader": seen.version}) if seen.version else (),
             "creation": seen.creation,

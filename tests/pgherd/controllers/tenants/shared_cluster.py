@@ -8,7 +8,7 @@ import math
 import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +28,7 @@ from pgherd.desired.databases.databases import desired_databases
 from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.tenants.offer import offer_of
 from pgherd.desired.tenants.pair import Lineage
+from pgherd.facts.databases.template_facts import Storage
 from pgherd.facts.key import Key
 from pgherd.kube.budget import Budget
 from pgherd.kube.caches import Caches
@@ -35,7 +36,7 @@ from pgherd.kube.client import connect as connect_kube
 from pgherd.kube.events import Recorder
 from pgherd.kube.informer import Timing
 from pgherd.kube.lease_guard import LeaseGuard
-from pgherd.kube.resources import POSTGRES_DATABASES, POSTGRES_OPERATIONS, POSTGRESQLS, SECRETS
+from pgherd.kube.resources import PODS, POSTGRES_DATABASES, POSTGRES_OPERATIONS, POSTGRESQLS, SECRETS
 from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.tenants import TenantReader
 from pgherd.plan.databases.databases import database_changes
@@ -77,6 +78,7 @@ class SharedCluster:
     rounds: TenantRounds
     guard: CountingGuard
     spec: dict[str, Any]
+    storage: Storage = field(default_factory=lambda: Storage(size=2**40))
 
     def apply(self, name: str, cluster: Key = KEY, **spec: Any) -> None:
         manifest = database_request(name, str(cluster), **spec)
@@ -151,14 +153,15 @@ class SharedCluster:
 
     async def settle(self, **host: Any) -> None:
         """Run rounds until one takes no step and writes nothing."""
-        for _ in range(20):
+        for _ in range(40):
             await until(self._is_cached, "the caches are current")
             resource, before = self.rounds.reader.caches.get(POSTGRESQLS, *KEY), self.guard.left
             assert resource is not None
             offer = offer_of(self.context)
-            self.rounds.hosts[KEY] = replace(Host(resource, offer, self.server.address()), **host)
+            self.rounds.hosts[KEY] = replace(Host(resource, offer, self.server.address(), storage=self.storage), **host)
             self.rounds.lineages.put(KEY, Lineage(cluster=KEY, uid=resource.metadata.uid, consent=offer.consent))
             await self.rounds.reconcile(KEY)
+            await self.rounds.templates.reconcile(KEY)
             assert not self.rounds.queue.failures(KEY)
             if self.guard.left == before:
                 return
@@ -208,7 +211,7 @@ async def shared_cluster(server: Server) -> AsyncIterator[SharedCluster]:
             for namespace in NAMESPACES:
                 localkube.api.create("namespaces", {"metadata": {"name": namespace}})
 
-            caches = Caches(resources=(POSTGRESQLS, SECRETS, POSTGRES_DATABASES, POSTGRES_OPERATIONS))
+            caches = Caches(resources=(POSTGRESQLS, PODS, SECRETS, POSTGRES_DATABASES, POSTGRES_OPERATIONS))
             guard, recorder = CountingGuard(), Recorder(kube)
             async with aiohttp.ClientSession() as http:
                 clients = Clients(kube.guarded(guard, caches), http)

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from pgherd.api.crd import postgres_database_crd
 from pgherd.desired.network.network_policy import desired_network_policy
 from pgherd.desired.tenants.admission import admit
+from pgherd.desired.tenants.branches import Circumstances
 from pgherd.desired.tenants.checks import consent_faults
 from pgherd.desired.tenants.offer import offer_of
 from pgherd.facts.databases.ownership import OwnedDatabase, OwnedRole, Ownership, RoleGrant, TenantRecord
@@ -41,7 +42,7 @@ def request(name: str = "wiki/main", status: Any = None, **spec: Any) -> Databas
 def answers(*requests: DatabaseRequest, major: int = 16, **consent: Any) -> list[str]:
     offer = offer_of(context({"tenants": {"namespaces": ["*"], **consent}}))
     ownership = Ownership(major, ROLES, {name: OwnedDatabase(owner) for name, owner in OWNERS.items()})
-    decisions = admit(requests, offer, ownership, ())
+    decisions = admit(requests, offer, ownership, (), Circumstances(datetime.now(UTC)))
     ordered = (decisions[one.key] for one in requests)
     return [": ".join(one) if isinstance(one, Answer) else one.record.database for one in ordered]
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 from dataclasses import replace
+from datetime import UTC, datetime
 from typing import Any
 
 import msgspec
@@ -11,6 +12,7 @@ import pytest
 
 from pgherd.api.manifest.tenants import Tenants
 from pgherd.desired.tenants.admission import admit
+from pgherd.desired.tenants.branches import Circumstances
 from pgherd.desired.tenants.offer import Offer, offer_of
 from pgherd.desired.tenants.pair import Lineage, Pair, Past, lineage_of
 from pgherd.facts.databases.ownership import OwnedDatabase, OwnedRole, Ownership, TenantRecord
@@ -192,7 +194,8 @@ def test_a_partner_without_the_assignment_asks_for_it() -> None:
     ownership = Ownership(18, {"forge": OwnedRole(record)}, {"forge": OwnedDatabase("forge")})
     asked = request(B, A)
     asked = msgspec.structs.replace(asked, status=msgspec.structs.replace(asked.status, database="forge"))
-    [answer] = admit([asked], offer_of(context({"tenants": {"namespaces": ["wiki"]}})), ownership, ()).values()
+    offer = offer_of(context({"tenants": {"namespaces": ["wiki"]}}))
+    [answer] = admit([asked], offer, ownership, (), Circumstances(datetime.now(UTC))).values()
     assert isinstance(answer, Answer)
     assert answer.message.endswith("must give forge to this object in spec.tenants.assign")
 

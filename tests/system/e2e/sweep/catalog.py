@@ -32,6 +32,9 @@ EXEMPT = {
     """,
     "it only limits what a PostgresDatabase may list": "tenants.extensions",
     "only a refresh or a masked dump reads it": "masking.receivers masking.tables",
+    "only the refreshes of a template read it": """
+        templates.source.namespace templates.source.name templates.source.database templates.schedule templates.spares
+    """,
     "it only places a Secret": "preparedDatabases.secretNamespace",
 }
 """Reason → the fields that reach no pod and no server. There are no patterns, which would also match a new field."""
