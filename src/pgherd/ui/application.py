@@ -13,6 +13,7 @@ from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
 from starlette.applications import Starlette
+from starlette.convertors import StringConvertor, register_url_convertor
 from starlette.exceptions import HTTPException
 from starlette.middleware import Middleware
 from starlette.middleware.gzip import GZipMiddleware
@@ -60,7 +61,16 @@ from pgherd.ui.zalando_api.endpoints import ENDPOINTS, answer
 
 CONFIRMATION = "pgherd-done"
 """Cookie that carries a confirmation across a redirect. Unlike a query, a link cannot set it."""
-HERE = "/clusters/{namespace}/{name}"
+
+
+class _ObjectName(StringConvertor):
+    """Any other name would change the path of a request to the API server."""
+
+    regex = "[a-z0-9][-.a-z0-9]*"
+
+
+register_url_convertor("object", _ObjectName())
+HERE = "/clusters/{namespace:object}/{name:object}"
 Handler = Callable[[PageRequest], Awaitable[Page]]
 
 PAGES: tuple[tuple[str, Handler, str], ...] = (

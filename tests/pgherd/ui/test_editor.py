@@ -121,3 +121,8 @@ async def test_a_field_without_a_place_in_the_text_stops_the_plan(browser: httpx
     page = await browser.post(f"{PAGE}/plan", data={"manifest": text, **fields})
     assert "spec.volume: is not a mapping" in page.text
     assert 'value="7Gi"' in page.text
+
+
+@pytest.mark.parametrize("place", ["default/%0a", "default/%3F", "a%00/b"])
+async def test_an_impossible_name_has_no_page(browser: httpx2.AsyncClient, place: str) -> None:
+    assert (await browser.get(f"/clusters/{place}/configuration")).status_code == 404
