@@ -111,6 +111,8 @@ class Forecast:
     """Why the previewed request would have no effect."""
     dropped_tenants: int = 0
     """Number of tenants whose database is dropped. Their steps are planned elsewhere."""
+    for_branches: tuple[str, ...] = ()
+    """The edit's effects on templates and branches, whose steps are planned there too."""
 
     @property
     def changes(self) -> tuple[ForecastStep, ...]:
@@ -121,7 +123,7 @@ class Forecast:
     def notes(self) -> tuple[str, ...]:
         """Notes on the steps, without duplicates."""
         resizes = (item.step for item in self.steps if isinstance(item.step, ResizePod))
-        return (*self.first_data, *dict.fromkeys(note for step in resizes for note in step.notes))
+        return (*self.first_data, *self.for_branches, *dict.fromkeys(note for step in resizes for note in step.notes))
 
     @property
     def seconds(self) -> float:

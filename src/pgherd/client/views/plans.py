@@ -33,7 +33,7 @@ async def plan_of(session: Session, result: ClusterPreview, *, detailed: bool = 
         steps=await _steps(session, ahead.changes, detailed=detailed),
         has_tenants=context is not None and context.postgresql.spec.tenants is not None,
         dangerous=tuple(warning.fault.path for warning in advice if warning.reason == "ParameterDangerous"),
-        notes=(*ahead.notes, *result.for_branches),
+        notes=tuple(ahead.notes),
         at_once=_totals(result.at_once) if result.at_once is not None else None,
         held_back=tuple(HeldBack(one.what, one.because) for one in (ahead.blocked if ahead.steps else plan.blocked)),
         waits_for=tuple(dict.fromkeys(step.reason for step in plan.steps if isinstance(step, Wait))),

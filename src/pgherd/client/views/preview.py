@@ -116,8 +116,6 @@ class ClusterPreview:
     """The edits of the manifest, in the words that the history will use."""
     ends_protection: bool = False
     """True if the edit turns ``spec.deletionProtection`` off."""
-    for_branches: tuple[str, ...] = ()
-    """The edit's effects on templates and branches. Their steps are planned elsewhere."""
 
     @property
     def headline(self) -> str:
@@ -189,9 +187,8 @@ async def preview_cluster(
     edits, ends_protection, for_branches = await _edits(session, resource, scenario)
     dropped = sum(warning.reason == DESTROYS_TENANT for warning in planned.advice) + sum(for_branches.values())
     ahead = replace(ahead, refusal=await _refusal(session, planned, ahead, scenario), dropped_tenants=dropped)
-    intent = tuple(map(of_edit, edits))
-    preview = ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking, intent, ends_protection)
-    return replace(preview, for_branches=tuple(for_branches))
+    ahead, intent = replace(ahead, for_branches=tuple(for_branches)), tuple(map(of_edit, edits))
+    return ClusterPreview(planned, config, settings.source, ahead, blind, at_once, lacking, intent, ends_protection)
 
 
 def _unsimulated(planned: PlannedPass) -> Forecast:
