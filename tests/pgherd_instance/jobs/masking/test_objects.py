@@ -177,7 +177,7 @@ def test_no_function_of_the_application_runs_as_a_superuser_or_decides_a_result(
         CREATE DOMAIN words AS text;
         CREATE TABLE a (id int PRIMARY KEY, b words);
         CREATE INDEX ON a ((id + checked()));
-        CREATE STATISTICS ON (unqualified(id)) FROM a;
+        CREATE STATISTICS s ON (unqualified(id)) FROM a;
         INSERT INTO a VALUES (1, '{SECRET}')""")
     _, script = dumped(pair, {"public.a": {"b": "digits"}})
     assert script.partition(b"FROM stdin;\n1\t")[2][: len(SECRET)].isdigit()
