@@ -17,6 +17,7 @@ HARMLESS = {
     "client/views/preview.py:_children": "it lists the namespace instead, and reads other Secrets by name",
     "client/credentials.py:readable_credentials": "it lists the cluster's namespace instead, or reports that refusal",
     "client/views/cluster_checks.py": "the result of the check says so",
+    "client/views/rollouts.py:_version": "a user of one namespace waits for the status alone, as the manual says",
     "client/cluster_pair.py:password_warnings": "its warning says that the passwords were not compared",
     "client/recovery/archive_pod.py": "it only cleans up",
     "client/tenant_secrets.py:tenant_hint": "it prints the command that names the Secret instead",
