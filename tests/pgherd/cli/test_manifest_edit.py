@@ -48,7 +48,7 @@ WITH_SERVERS = "restore"
 WITHOUT_EDIT = """
 up create get status psql connect plan apply logs console rehearse migrate now delete backup backups clone recover dump
 load why history slow advise report doctor failover restart reload rebuild move pause resume cancel terminate password
-login rotate validate explain render schema crd config helm-values run version down local wait sessions
+login rotate validate explain render schema crd config helm-values run version down local wait sessions masking
 """
 """These change no single field of an existing ``spec``."""
 WARNING = "Argo CD (argocd-controller) will undo this change"
