@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-import aiohttp
-
 from pgherd.act.running_step import RunningStep
 from pgherd.facts.key import Key
 from pgherd.facts.observed import Observed
 from pgherd.facts.poolers import Gate
 from pgherd.facts.secret import Secret
+from pgherd.http_library import aiohttp
 from pgherd.kube.client import Kube
 from pgherd.postgres.connection import Address
 

@@ -7,27 +7,6 @@
 ``conditions``        the values of the status
 ``crd``               the CustomResourceDefinitions, generated from the models
 ====================  ==============================================================================
+
+This file imports nothing, because a command that needs only a constant must not build every model.
 """
-
-from pgherd.api.configuration.configmap import parse_configmap
-from pgherd.api.configuration.crd_form import default_configuration, overridden, parse_operator_configuration
-from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
-from pgherd.api.manifest.postgres_team import PostgresTeam, parse_postgres_team
-from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql, schema_faults
-from pgherd.api.types import KUBERNETES_VERSIONS, POSTGRES_VERSIONS
-
-__all__ = [
-    "KUBERNETES_VERSIONS",
-    "POSTGRES_VERSIONS",
-    "OperatorConfiguration",
-    "Origin",
-    "PostgresTeam",
-    "Postgresql",
-    "default_configuration",
-    "overridden",
-    "parse_configmap",
-    "parse_operator_configuration",
-    "parse_postgres_team",
-    "parse_postgresql",
-    "schema_faults",
-]

@@ -19,6 +19,7 @@ from pgherd.api.configuration.removed import with_removed_options
 from pgherd.api.manifest import postgres_database
 from pgherd.api.manifest.postgres_team import PostgresTeamSpec
 from pgherd.api.manifest.spec import PostgresqlSpec
+from pgherd.api.operation_spec import PostgresOperationSpec
 from pgherd.api.schema import structural
 from pgherd.api.types import GROUP
 from pgherd.columns import POSTGRESQL_COLUMNS, UNPROCESSED
@@ -356,7 +357,7 @@ def postgres_operation_crd() -> dict[str, Any]:
         ("Age", "date", ".metadata.creationTimestamp"),
     )
     description = "A one-time operation on a PostgreSQL cluster."
-    schema = _object("spec", structural(operation.PostgresOperationSpec), description, status, version)
+    schema = _object("spec", structural(PostgresOperationSpec), description, status, version)
     return _definition(_names(operation.KIND, operation.PLURAL, "pgop", ()), schema, columns, version)
 
 

@@ -9,12 +9,6 @@ from __future__ import annotations
 import re
 from datetime import timedelta
 from fractions import Fraction
-from typing import Annotated, Any
-
-from pydantic import BeforeValidator, PlainSerializer
-
-from pgherd.api.base import Schema
-from pgherd.api.faults import problem
 
 _UNITS = {"ns": 1, "us": 10**3, "µs": 10**3, "μs": 10**3, "ms": 10**6, "s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9}
 _PART = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)", re.ASCII)
@@ -54,23 +48,3 @@ def format_duration(value: timedelta) -> str:
     if seconds or micros:
         text += f"{seconds}" + (f".{micros:06d}".rstrip("0") if micros else "") + "s"
     return text or "0s"
-
-
-def _validated(value: Any) -> Any:
-    if isinstance(value, timedelta):
-        return value
-    if not isinstance(value, str):
-        raise problem("must be a duration", FIX)
-    try:
-        return parse_duration(value)
-    except ValueError:
-        raise problem("is not a duration", FIX) from None
-
-
-Duration = Annotated[
-    timedelta,
-    BeforeValidator(_validated),
-    PlainSerializer(format_duration, return_type=str),
-    Schema({"type": "string"}),
-]
-"""A Go duration as timedelta."""

@@ -9,11 +9,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Annotated, Any, Literal, get_args
 
-from pydantic import AfterValidator, BeforeValidator, Field, SecretStr
+from pydantic import AfterValidator, BeforeValidator, Field, PlainSerializer, SecretStr
 
-from pgherd.api import quantity
+from pgherd.api import duration, quantity
 from pgherd.api.base import Schema, without_nulls
 from pgherd.api.faults import DECODING, problem
 from pgjobs.server_versions import LAST_UPDATE, MAJORS
@@ -203,3 +204,23 @@ def _named(value: str) -> str:
 
 NamespacedName = Annotated[str, AfterValidator(_named)]
 """``name`` or ``namespace/name``, empty for none; read it with :func:`namespaced`."""
+
+
+def _duration(value: Any) -> Any:
+    if isinstance(value, timedelta):
+        return value
+    if not isinstance(value, str):
+        raise problem("must be a duration", duration.FIX)
+    try:
+        return duration.parse_duration(value)
+    except ValueError:
+        raise problem("is not a duration", duration.FIX) from None
+
+
+Duration = Annotated[
+    timedelta,
+    BeforeValidator(_duration),
+    PlainSerializer(duration.format_duration, return_type=str),
+    Schema({"type": "string"}),
+]
+"""A Go duration as timedelta."""

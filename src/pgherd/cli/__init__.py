@@ -7,13 +7,13 @@ YAML. An error is one message with its fix on standard error (:mod:`pgherd.cli.f
 
 from __future__ import annotations
 
-import atexit
-import gc
 import io
 import os
 import signal
 import sys
 from typing import TextIO
+
+from pgherd.cli import collector
 
 
 def main() -> None:
@@ -28,9 +28,7 @@ def main() -> None:
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
     for stream in (sys.stdout, sys.stderr):
         _accept_all_text(stream)
-    # Most commands spend their time importing. Collecting garbage then, and again at exit, adds a tenth to that.
-    gc.set_threshold(10_000)
-    atexit.register(gc.freeze)
+    collector.postpone()
     from pgherd.cli.application import application
     from pgherd.cli.failures import guarded
 

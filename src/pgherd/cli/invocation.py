@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 
 import typer
 
+from pgherd.cli import collector
 from pgherd.cli.failures import INTERRUPTED
 from pgherd.cli.output import called_with, not_seen
 from pgherd.cli.printed_commands import PrintedCommands
@@ -149,6 +150,7 @@ def run(work: Coroutine[Any, Any, T]) -> T:
     """Run a command's coroutine. Ctrl-C exits without a traceback."""
     import asyncio
 
+    collector.resume()
     try:
         return asyncio.run(work)
     except KeyboardInterrupt:

@@ -14,7 +14,7 @@ from pgherd.errors import PgherdError
 
 async def show(invocation: Invocation, name: str, user: str) -> None:
     """Print the password on standard output only."""
-    async with invocation.session() as session:
+    async with invocation.reading() as session:
         members = await read_members(session, name)
         if not members.labels:
             await find(session, name)

@@ -12,8 +12,8 @@ from urllib.parse import quote
 
 from pgherd.client.credentials import connection_strings
 from pgherd.client.manifests.new_manifest import owner_login
-from pgherd.desired.databases.rotation import login_date
 from pgherd.desired.databases.uri_variants import VARIANTS
+from pgherd.facts.databases.dated_logins import login_date
 from pgherd.facts.secret import Secret
 
 

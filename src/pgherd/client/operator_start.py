@@ -16,7 +16,7 @@ from pgherd.client.go_flags import switches
 from pgherd.errors import Forbidden, NotFound
 
 if TYPE_CHECKING:
-    from pgherd.client.session import Session
+    from pgherd.client.session import LightSession
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class Start:
     refusal: str = ""
 
 
-async def start_of_operator(session: Session, namespace: str, controller_id: str) -> Start:
+async def start_of_operator(session: LightSession, namespace: str, controller_id: str) -> Start:
     """Startup settings of the leading operator with this ID. Empty if its pod is not visible."""
     from pgherd.kube.resources import PODS
 
@@ -50,7 +50,7 @@ async def start_of_operator(session: Session, namespace: str, controller_id: str
     return Start() if pod is None else start_of(pod)
 
 
-async def config_map_of_operator(session: Session, controller_id: str) -> str:
+async def config_map_of_operator(session: LightSession, controller_id: str) -> str:
     """``NAMESPACE/NAME`` of the ConfigMap that configures the operator. Empty if it has none, or does not run.
 
     The operator is the one in the session's namespace, or else the only one with this ID. Raises Forbidden if it may
@@ -75,15 +75,15 @@ async def config_map_of_operator(session: Session, controller_id: str) -> str:
     return start.config_map
 
 
-async def _holder(session: Session, namespace: str, controller_id: str) -> str:
+async def _holder(session: LightSession, namespace: str, controller_id: str) -> str:
     """Name of the leader's pod, or an empty string. Raises Forbidden if the Lease may not be read."""
     from pgherd.kube.election import lease_name
-    from pgherd.kube.lock import KINDS, Lock
+    from pgherd.kube.lock import KINDS, read_record
 
     refusals = []
     for kind in KINDS:
         try:
-            lease = await Lock(session.kube, kind.at(namespace, lease_name(controller_id))).read()
+            lease = await read_record(session.kube, kind.at(namespace, lease_name(controller_id)))
         except NotFound:
             continue
         except Forbidden as refusal:

@@ -8,7 +8,7 @@ from typing import Any
 from pgherd.errors import KubernetesError
 from pgherd.kube import views
 from pgherd.kube.call import Call
-from pgherd.kube.client import Kube
+from pgherd.kube.light_client import LightClient
 from pgherd.kube.resources import Resource
 
 REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
@@ -28,7 +28,7 @@ class Right:
         return f"{self.verb} {self.resource}{f'/{self.subresource}' if self.subresource else ''}"
 
 
-async def may(kube: Kube, right: Right, namespace: str = "") -> bool:
+async def may(kube: LightClient, right: Right, namespace: str = "") -> bool:
     """True if the action is allowed. An empty ``namespace`` means all namespaces.
 
     A server without access reviews allows everything. Raises KubernetesError if the review itself is refused.

@@ -12,7 +12,7 @@ from pydantic import ValidationError
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.options import all_options
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.errors import Forbidden, NotFound
 from pgherd.facts.objects.postgresql import PostgresqlResource
 from pgherd.history.pages import history_of
@@ -51,7 +51,7 @@ class Revealed:
     warnings: tuple[str, ...]
 
 
-async def find_publication(session: Session, controller_id: str, name: str) -> Publication | None:
+async def find_publication(session: LightSession, controller_id: str, name: str) -> Publication | None:
     """The publication for this cluster, or else for another one of its operator in the session's namespace.
 
     Returns None if there is none. Raises Forbidden if the user may not read the namespace's clusters or ConfigMaps.
@@ -65,7 +65,7 @@ async def find_publication(session: Session, controller_id: str, name: str) -> P
     return incomplete
 
 
-async def _candidates(session: Session, controller_id: str, name: str) -> AsyncIterator[PostgresqlResource]:
+async def _candidates(session: LightSession, controller_id: str, name: str) -> AsyncIterator[PostgresqlResource]:
     if name:
         own = await session.kube.find(POSTGRESQLS.at(session.namespace, name))
         if own is not None and own.controller_id == controller_id:
@@ -77,7 +77,7 @@ async def _candidates(session: Session, controller_id: str, name: str) -> AsyncI
             yield cluster
 
 
-async def _of(session: Session, cluster: PostgresqlResource, *, is_own: bool) -> Publication | None:
+async def _of(session: LightSession, cluster: PostgresqlResource, *, is_own: bool) -> Publication | None:
     ref = CONFIG_MAPS.at(session.namespace, history_of(cluster.metadata.name))
     stored = await session.kube.find(ref)
     owner = stored.metadata.owner(POSTGRESQLS.kind) if stored is not None else None
@@ -87,7 +87,7 @@ async def _of(session: Session, cluster: PostgresqlResource, *, is_own: bool) ->
     return None if settings is None else Publication(ref, cluster, settings, is_own)
 
 
-async def reveal(session: Session, publication: Publication) -> Revealed | None:
+async def reveal(session: LightSession, publication: Publication) -> Revealed | None:
     """Take the withheld values from the cluster's pods. None if the options are not valid."""
     settings, warnings = publication.settings, []
     objects = settings.objects
@@ -128,7 +128,7 @@ def _configuration(options: Mapping[str, Any], settings: PublishedSettings) -> O
         return None
 
 
-async def _texts_in_pods(session: Session, publication: Publication) -> set[str]:
+async def _texts_in_pods(session: LightSession, publication: Publication) -> set[str]:
     """All texts in the pod templates. The pod that checks a change has new values before the StatefulSet does."""
     label = publication.settings.options.get("kubernetes.cluster_name_label")
     label = label or all_options()["kubernetes.cluster_name_label"].defaults.default

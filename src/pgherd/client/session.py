@@ -50,19 +50,20 @@ class ReadingSession:
 
 @dataclass(frozen=True)
 class LightSession(ReadingSession):
-    """A session that can also create objects and run commands in pods."""
-
-    kube: LightClient
-
-
-@dataclass(frozen=True)
-class Session(LightSession):
-    """A session with all verbs.
+    """A session that can also create objects and run commands in pods.
 
     ``operator`` is a second session that reads the operator's configuration if the user may not. ``configuration``
     selects one of several configurations.
     """
 
+    kube: LightClient
+    operator: LightSession | None = None
+    configuration: str = ""
+
+
+@dataclass(frozen=True)
+class Session(LightSession):
+    """A session with all verbs."""
+
     kube: Kube
     operator: Session | None = None
-    configuration: str = ""

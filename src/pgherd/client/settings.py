@@ -18,7 +18,7 @@ from pgherd.errors import Forbidden, ManifestError, NotFound, PgherdError
 
 if TYPE_CHECKING:
     from pgherd.client.published import Publication, Revealed
-    from pgherd.client.session import Session
+    from pgherd.client.session import LightSession
     from pgherd.planning.published_settings import PublishedObjects
 
 CONFIG_MAP = "ConfigMap"
@@ -138,7 +138,7 @@ def of_option(file: str) -> Settings:
     return of_file(file) if file else defaults()
 
 
-async def readable(session: Session, controller_id: str = "", cluster: str = "") -> OperatorConfiguration:
+async def readable(session: LightSession, controller_id: str = "", cluster: str = "") -> OperatorConfiguration:
     """The live configuration. If it cannot be read, the defaults, and ``session.unread`` says so."""
     try:
         return (await of_cluster(session, "", controller_id, cluster)).config
@@ -147,7 +147,7 @@ async def readable(session: Session, controller_id: str = "", cluster: str = "")
         return default_configuration()
 
 
-async def of_cluster(session: Session, place: str = "", controller_id: str = "", cluster: str = "") -> Settings:
+async def of_cluster(session: LightSession, place: str = "", controller_id: str = "", cluster: str = "") -> Settings:
     """Load the live configuration: the one at ``place``, or the one that the operator of ``cluster`` uses.
 
     ``place`` is NAMESPACE/NAME or ``configmap/NAMESPACE/NAME``. ``controller_id`` selects the operator. Without a
@@ -177,7 +177,9 @@ async def of_cluster(session: Session, place: str = "", controller_id: str = "",
     return replace(own, publication=publication)
 
 
-async def published_objects(session: Session, settings: Settings) -> tuple[PublishedObjects | None, tuple[str, ...]]:
+async def published_objects(
+    session: LightSession, settings: Settings
+) -> tuple[PublishedObjects | None, tuple[str, ...]]:
     """The published content of the objects that the configuration names, and warnings about its withheld values."""
     from pgherd.client.published import reveal
 
@@ -185,7 +187,7 @@ async def published_objects(session: Session, settings: Settings) -> tuple[Publi
     return (revealed.objects, revealed.warnings) if revealed else (None, ())
 
 
-async def _published(session: Session, publication: Publication | None, is_rejected: bool) -> Settings | None:
+async def _published(session: LightSession, publication: Publication | None, is_rejected: bool) -> Settings | None:
     from pgherd.client.published import reveal
 
     revealed = await reveal(session, publication) if publication is not None else None
@@ -196,7 +198,7 @@ async def _published(session: Session, publication: Publication | None, is_rejec
     return Settings(revealed.config, source, None, (*rejected, *revealed.warnings), publication, revealed)
 
 
-def _unknown(session: Session, refusal: Forbidden, of_publication: Forbidden | None) -> UnknownSettings:
+def _unknown(session: LightSession, refusal: Forbidden, of_publication: Forbidden | None) -> UnknownSettings:
     ask = "ask an administrator to run this command"
     if of_publication is not None:
         rest = f"nor its published settings ({of_publication}). To fix: {ask}, or for these permissions"
@@ -213,7 +215,7 @@ def _is_in_effect(settings: Settings, publication: Publication) -> bool:
     return is_source and not settings.is_rejected and not settings.start_refusal
 
 
-async def _stored(session: Session, place: str, controller_id: str, publication: Publication | None) -> Settings:
+async def _stored(session: LightSession, place: str, controller_id: str, publication: Publication | None) -> Settings:
     """Read the configuration object. Raises Forbidden unless it is certain that there is none."""
     from pgherd.client.operator_start import config_map_of_operator
     from pgherd.kube.resources import OPERATOR_CONFIGURATIONS
@@ -247,7 +249,7 @@ async def _stored(session: Session, place: str, controller_id: str, publication:
     return defaults("there is no OperatorConfiguration")
 
 
-async def _at(session: Session, place: str, controller_id: str) -> Settings:
+async def _at(session: LightSession, place: str, controller_id: str) -> Settings:
     from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS, Ref
 
     form, _, name = place.partition("/")
@@ -259,7 +261,7 @@ async def _at(session: Session, place: str, controller_id: str) -> Settings:
     return await _as_started(session, Settings(parse(configuration, str(ref)), str(ref), configuration), controller_id)
 
 
-async def _used(session: Session, configurations: list[dict[str, Any]], controller_id: str) -> dict[str, Any]:
+async def _used(session: LightSession, configurations: list[dict[str, Any]], controller_id: str) -> dict[str, Any]:
     """Choose the configuration that an operator's pod names, that watches the session's namespace, or is in it."""
     from pgherd.client.operator_start import start_of_operator
 
@@ -282,7 +284,7 @@ def _watches(configuration: Mapping[str, Any], namespace: str) -> bool:
     return not {"*", namespace}.isdisjoint(map(str.strip, names))
 
 
-async def _as_started(session: Session, settings: Settings, controller_id: str) -> Settings:
+async def _as_started(session: LightSession, settings: Settings, controller_id: str) -> Settings:
     """Apply the overrides from the operator's environment and arguments."""
     from pgherd.client.operator_start import start_of_operator
 

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pgdiagnosis.scrubbing import scrub
-from pgherd.api.manifest.backup import LOCATION_VARIABLE
+from pgherd.api.manifest.constants import LOCATION_VARIABLE
 from pgherd.api.manifest.postgresql import KIND, Postgresql
 from pgherd.facts.objects.tracking import TRACKING
 from pgherd.fields.paths import SENSITIVE, path_of

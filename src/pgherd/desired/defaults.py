@@ -8,7 +8,8 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
-from pgherd.api.manifest.server import SYNCHRONOUS_TIMEOUT_SECONDS, Patroni
+from pgherd.api.manifest.constants import SYNCHRONOUS_TIMEOUT_SECONDS
+from pgherd.api.manifest.server import Patroni
 from pgherd.desired.context import Context
 from pgherd.facts.records.inheritance import EarlierDefault
 

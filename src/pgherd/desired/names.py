@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import hashlib
 from enum import StrEnum
+from typing import TYPE_CHECKING
 
-from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.desired.context import Context
+if TYPE_CHECKING:
+    from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+    from pgherd.desired.context import Context
+
 
 #: Longest name of a CronJob: the controller appends 11 characters for each Job.
 _CRONJOB_NAME_LIMIT = 52

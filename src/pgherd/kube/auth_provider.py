@@ -13,11 +13,14 @@ import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-import aiohttp
-
 from pgarchive.system.network import proxy_for, trust
+from pgherd.http_library import aiohttp
 from pgherd.kube.kubeconfig import Entry
-from pgherd.kube.official import ConfigException, Configuration, kube_config
+from pgherd.kube.official import Configuration
+
+# isort: split
+# It must follow ``official``. It is not in that module because it imports pydantic, which few commands need.
+from kubernetes.aio.config import ConfigException, kube_config
 
 EARLY = 10
 """Seconds before its end at which an ID token counts as expired, as for kubectl."""

@@ -15,21 +15,23 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, Protocol, TypeVar
-
-import aiohttp
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from pgherd.errors import NotFound
 from pgherd.facts.objects import decoding, fingerprint
 from pgherd.kube import credentials, views
 from pgherd.kube.budget import Budget
 from pgherd.kube.call import Call, TimeLimits
-from pgherd.kube.connection import Connection
 from pgherd.kube.identity import Identity
 from pgherd.kube.lease_guard import LeaseGuard
 from pgherd.kube.light_client import LightClient, Manifest, PatchType, dry_run_if
 from pgherd.kube.reader import LONG, Selection
 from pgherd.kube.resources import Ref, Resource
+
+if TYPE_CHECKING:
+    import aiohttp
+
+    from pgherd.kube.connection import Connection
 
 __all__ = ["Kube", "LogOptions", "Manifest", "PatchType", "Preconditions", "Selection", "connect"]
 
@@ -257,6 +259,8 @@ async def connect(
 
     A command ``is_patient``: it repeats a request that the server has throttled.
     """
+    from pgherd.kube.connection import Connection  # with aiohttp, which the users of the types here may not need
+
     return Kube(Connection(await credentials.load(kubeconfig, context), budget or Budget(), is_patient=is_patient))
 
 

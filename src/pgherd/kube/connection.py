@@ -21,12 +21,12 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import cache, partial
 
-import aiohttp
 from multidict import CIMultiDict
 from yarl import URL
 
 from pgherd import __version__
 from pgherd.errors import Forbidden, Overloaded, Unreachable
+from pgherd.http_library import aiohttp
 from pgherd.kube.api_errors import refusal
 from pgherd.kube.budget import Budget
 from pgherd.kube.call import Call, TimeLimits

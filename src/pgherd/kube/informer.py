@@ -31,9 +31,8 @@ import logging
 import random
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Generic, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Generic, NoReturn, TypeVar
 
-import aiohttp
 import msgspec
 
 from pgherd.errors import Forbidden, Gone, KubernetesError, NotFound, PgherdError, Unreachable
@@ -45,6 +44,9 @@ from pgherd.kube.client import Kube, Selection
 from pgherd.kube.reader import PAGE
 from pgherd.kube.significance import is_only_status
 from pgherd.kube.store import Change, Store
+
+if TYPE_CHECKING:
+    import aiohttp
 
 logger = logging.getLogger(__name__)
 

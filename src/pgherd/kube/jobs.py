@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 
 from pgherd.errors import JobError, UnknownJob
-from pgherd.kube.client import Kube
 from pgherd.kube.execute import Command, execute
+from pgherd.kube.light_client import LightClient
 from pgherd.kube.resources import Ref
 from pgjobs import SCRIPT, Answer, Request
 
@@ -24,7 +24,9 @@ PROGRAM = (
 )
 
 
-async def submit(kube: Kube, pod: Ref[Any], request: Request, *, timeout: float = 60.0, reads: bool = False) -> Any:
+async def submit(
+    kube: LightClient, pod: Ref[Any], request: Request, *, timeout: float = 60.0, reads: bool = False
+) -> Any:
     """Return the result of the request. ``reads`` marks a query that changes nothing.
 
     Raises UnknownJob if the image lacks the protocol or this kind of request, and JobError with the pod's message if

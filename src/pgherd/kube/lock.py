@@ -15,6 +15,7 @@ import msgspec
 from pgherd.errors import Forbidden
 from pgherd.facts.objects.shared_objects import Lease, LeaseSpec
 from pgherd.kube.client import Kube
+from pgherd.kube.reader import Reader
 from pgherd.kube.resources import CONFIG_MAPS, ENDPOINTS, LEASES, Ref, Resource
 from pgjobs.keys import OPERATOR_ADDRESS
 
@@ -35,7 +36,7 @@ class Lock:
 
     async def read(self) -> Lease:
         """Read the record. Raises NotFound."""
-        return _lease(await self.kube.get(self.ref, urgent=True))
+        return await read_record(self.kube, self.ref)
 
     async def is_readable(self) -> bool:
         """True if we have permission to get the object."""
@@ -62,6 +63,11 @@ class Lock:
             return {"metadata": {"annotations": {OPERATOR_ADDRESS: address}}, "spec": spec}
         record = msgspec.json.encode(spec).decode()
         return {"metadata": {"annotations": {LEADER: record, OPERATOR_ADDRESS: address}}}
+
+
+async def read_record(kube: Reader, ref: Ref[Any]) -> Lease:
+    """Read the leader record of an object. Raises NotFound."""
+    return _lease(await kube.get(ref, urgent=True))
 
 
 def _lease(view: Any) -> Lease:

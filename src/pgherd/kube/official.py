@@ -13,7 +13,7 @@ from importlib.util import find_spec, module_from_spec
 from types import ModuleType
 from typing import Any
 
-__all__ = ["ConfigException", "Configuration", "RESTClientObject", "kube_config"]
+__all__ = ["Configuration", "RESTClientObject"]
 
 
 class _PackageNotRun(ModuleType):
@@ -46,4 +46,3 @@ _enter("kubernetes.aio")
 
 from kubernetes.aio.client import Configuration  # noqa: E402
 from kubernetes.aio.client.rest import RESTClientObject  # noqa: E402
-from kubernetes.aio.config import ConfigException, kube_config  # noqa: E402

@@ -16,6 +16,7 @@ from pgherd.kube import views
 from pgherd.kube.call import Call
 from pgherd.kube.client import Kube
 from pgherd.kube.informer import Informer, Refusal
+from pgherd.kube.light_client import LightClient
 from pgherd.kube.resources import CUSTOM_RESOURCE_DEFINITIONS, OPTIONAL, POSTGRES_DATABASES, Resource
 
 RECHECK = 60.0
@@ -79,7 +80,7 @@ async def _is_installed(kube: Kube, resource: Resource[Any]) -> bool:
     return await kube.find(CUSTOM_RESOURCE_DEFINITIONS.at("", resource.name)) is not None
 
 
-async def is_served(kube: Kube, resource: Resource[Any]) -> bool:
+async def is_served(kube: LightClient, resource: Resource[Any]) -> bool:
     """True if the API server has this custom kind. Every user may ask for that, unlike for its CRD."""
     try:
         body = await kube.connection.fetch(Call("GET", f"/apis/{resource.api_version}", f"discover {resource}"))

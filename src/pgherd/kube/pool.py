@@ -7,20 +7,22 @@ import os
 import socket
 import ssl
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, nullcontext
 from ipaddress import ip_address
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-import aiohttp
-from aiohttp.client_proto import ResponseHandler
 from multidict import CIMultiDict
 from yarl import URL
 
+from pgherd.http_library import aiohttp, without_system_authorities
 from pgherd.kube.api_errors import refusal
 from pgherd.kube.api_server import ApiServer, Proxy
 from pgherd.kube.official import Configuration, RESTClientObject
 from pgherd.kube.websocket import PROTOCOLS
 from pgherd.plain_http import CONNECT_WITHIN, REDIRECTS
+
+if TYPE_CHECKING:
+    from aiohttp.client_proto import ResponseHandler
 
 _SOCKS_VERSION, _CONNECT = 5, 1
 _NO_LOGIN, _PASSWORD = 0, 2
@@ -47,7 +49,9 @@ class Pool(RESTClientObject):
             "cookie_jar": aiohttp.DummyCookieJar(),
             "middlewares": (_refuse_redirect,),
         }
-        super().__init__(configuration)
+        # The official client builds a context of its own. Without TLS and without a proxy, nothing uses it.
+        with nullcontext() if server.has_tls or server.proxy else without_system_authorities():
+            super().__init__(configuration)
         self.ssl_context = tls or self.ssl_context
         self._server = server
 

@@ -10,9 +10,8 @@ from __future__ import annotations
 import asyncio
 from typing import Any, Protocol
 
-import aiohttp
-
 from pgherd.errors import Unreachable
+from pgherd.http_library import aiohttp
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import Ref
 

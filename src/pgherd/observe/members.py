@@ -14,14 +14,13 @@ import asyncio
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-import aiohttp
-
 from pgherd.errors import PatroniError, Unreachable
 from pgherd.facts.instances import Instance
 from pgherd.facts.key import Key
 from pgherd.facts.members import MemberStatus, PatroniCluster
 from pgherd.facts.objects.pods import Pod
 from pgherd.facts.unknown import Unknown
+from pgherd.http_library import aiohttp
 from pgherd.patroni.client import PatroniClient
 from pgjobs.keys import STORE_ERROR
 

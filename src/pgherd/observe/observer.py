@@ -11,8 +11,6 @@ from collections.abc import Container, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
-import aiohttp
-
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
@@ -42,6 +40,7 @@ from pgherd.facts.secret_owner import Recipient
 from pgherd.facts.source import SourceCluster
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.zones import member_zones
+from pgherd.http_library import aiohttp
 from pgherd.kube.caches import Caches
 from pgherd.kube.claims import read_claims
 from pgherd.kube.resources import CLAIMS, SECRETS

@@ -9,10 +9,10 @@ import asyncio
 from collections.abc import Iterable
 from dataclasses import replace
 
-import aiohttp
 import msgspec
 
 from pgherd.facts.poolers import ERROR, UNREACHABLE, Gate
+from pgherd.http_library import aiohttp
 
 TIMEOUT = aiohttp.ClientTimeout(total=2.0, sock_connect=0.5)
 

@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from datetime import datetime
 
-import aiohttp
-
 from pgherd.facts.instances import PATRONI_STATUS
 from pgherd.facts.members import HEALTHY_STATES, PatroniCluster
 from pgherd.facts.objects.pods import Pod
 from pgherd.facts.reports.replica_streams import ReplicaStreams
+from pgherd.http_library import aiohttp
 from pgherd.observe.members import member_statuses
 from pgherd.patroni.answers import view_of_pods
 

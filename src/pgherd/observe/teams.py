@@ -19,7 +19,6 @@ from functools import cache
 from typing import NoReturn
 from urllib.parse import quote, urlsplit
 
-import aiohttp
 import msgspec
 
 from pgarchive.system.network import trust
@@ -29,6 +28,7 @@ from pgherd.desired.databases.teams import teams_of
 from pgherd.errors import PgherdError
 from pgherd.facts.objects.teams import AdditionalTeams, PostgresTeam, Teams
 from pgherd.facts.secret import Secret
+from pgherd.http_library import aiohttp
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import SECRETS
 

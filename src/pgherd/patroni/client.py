@@ -13,12 +13,11 @@ from contextlib import asynccontextmanager
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-import aiohttp
-
 from pgherd.errors import PatroniError, Unreachable
 from pgherd.facts.members import Configuration, MemberStatus, PatroniCluster
 from pgherd.facts.secret import Secret
 from pgherd.facts.unknown import Unknown
+from pgherd.http_library import aiohttp
 from pgherd.patroni.answers import cluster_view, member_status
 from pgherd.patroni.login import USER
 from pgjobs.right_to_lead import Grant

@@ -8,8 +8,6 @@ from datetime import datetime
 from functools import cached_property
 from typing import Any
 
-import aiohttp
-
 from pgherd.act.clients import PoolerPods, Target
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.checks import check_postgresql, name_faults
@@ -36,6 +34,7 @@ from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.reports.member_settings import reloads_rules
 from pgherd.facts.secret import Secret
 from pgherd.facts.trials import TrialResults
+from pgherd.http_library import aiohttp
 from pgherd.lanes import computed
 from pgherd.observe.databases import Databases
 from pgherd.observe.extension_uses import used_extensions

@@ -14,7 +14,7 @@ import hashlib
 import re
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 from pydantic import SecretStr
@@ -23,12 +23,14 @@ from pgherd.api.configuration.compat import plain
 from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.options import all_options, value_of
-from pgherd.desired.context import Context
 from pgherd.desired.databases.teams import teams_of
 from pgherd.facts.objects.teams import PostgresTeamSpec, TeamMap
-from pgherd.facts.observed import Observed
 from pgherd.fields.paths import SENSITIVE
 from pgherd.planning.options import differing
+
+if TYPE_CHECKING:
+    from pgherd.desired.context import Context
+    from pgherd.facts.observed import Observed
 
 KEY = "settings"
 WITHHELD = "<withheld>"

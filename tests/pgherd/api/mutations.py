@@ -8,8 +8,8 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from pgherd.api import parse_postgresql
 from pgherd.api.crd import postgresql_crd
+from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.errors import Fault, ManifestError
 from tests.pgherd.api.manifests import full
 

@@ -6,9 +6,10 @@ from typing import Any
 
 import pytest
 
-from pgherd.api import default_configuration, overridden, parse_postgresql
+from pgherd.api.configuration.crd_form import default_configuration, overridden
 from pgherd.api.manifest.checks import check_postgresql, name_faults
 from pgherd.api.manifest.names import name_of_copy, new_name_faults, usable_name
+from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.api.manifest.unknown_keys import unknown_keys
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import validate_object

@@ -6,9 +6,9 @@ from datetime import timedelta
 
 import pytest
 
-from pgherd.api import default_configuration, parse_configmap
 from pgherd.api.configuration.compat import option_warnings
-from pgherd.api.configuration.configmap import decode_bool, decode_int, decode_list, decode_map
+from pgherd.api.configuration.configmap import decode_bool, decode_int, decode_list, decode_map, parse_configmap
+from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.api.duration import format_duration, parse_duration
 from pgherd.errors import ManifestError
 

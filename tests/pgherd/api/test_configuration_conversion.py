@@ -8,8 +8,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pgherd.api import OperatorConfiguration, default_configuration, parse_configmap, parse_operator_configuration
 from pgherd.api.configuration.compat import displayed, option_warnings, plain, to_configmap, to_crd
+from pgherd.api.configuration.configmap import parse_configmap
+from pgherd.api.configuration.crd_form import default_configuration, parse_operator_configuration
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import Option, all_options, value_of
 from tests.support.suite.tiers import is_exhaustive
 

@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 
-from pgherd.api import default_configuration, overridden, parse_configmap, parse_operator_configuration
 from pgherd.api.configuration.compat import plain
+from pgherd.api.configuration.configmap import parse_configmap
+from pgherd.api.configuration.crd_form import default_configuration, overridden, parse_operator_configuration
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.api.duration import parse_duration

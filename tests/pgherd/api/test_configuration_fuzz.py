@@ -8,9 +8,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pgherd.api import parse_configmap, parse_operator_configuration, parse_postgres_team
 from pgherd.api.configuration.compat import option_warnings, to_configmap, to_crd
+from pgherd.api.configuration.configmap import parse_configmap
+from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.options import all_options
+from pgherd.api.manifest.postgres_team import parse_postgres_team
 from pgherd.errors import Fault, ManifestError
 from tests.pgherd.api.mutations import JSON, WRONG
 from tests.support.suite.tiers import every

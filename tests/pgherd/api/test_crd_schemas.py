@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from pgherd.api import KUBERNETES_VERSIONS
 from pgherd.api.crd import crds, postgres_operation_crd
+from pgherd.api.types import KUBERNETES_VERSIONS
 from pgherd.facts.objects.operations import OperationStatus, OperationStep
 from tests.pgherd.api.scripts import script
 from tests.pgherd.desired.schemas import schema_errors

@@ -8,12 +8,15 @@ import jsonschema_rs
 import pytest
 import yaml
 
-from pgherd.api import parse_configmap, parse_operator_configuration, parse_postgres_team, parse_postgresql
 from pgherd.api.conditions import ConditionType, Reason
+from pgherd.api.configuration.configmap import parse_configmap
+from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.options import all_options
 from pgherd.api.crd import crds
 from pgherd.api.manifest.inherited import MEANINGS, OPTIONS
 from pgherd.api.manifest.postgres_database import parse_postgres_database
+from pgherd.api.manifest.postgres_team import parse_postgres_team
+from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.api.manifest.unknown_keys import unknown_keys
 from pgherd.api.reference.docs import annotated_example, compatibility_page, json_schema, reference_page, walk
 from pgherd.api.reference.fields import option_defaults, schemas

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.api import parse_postgresql, schema_faults
+from pgherd.api.manifest.postgresql import parse_postgresql, schema_faults
 from pgherd.errors import ManifestError
 from tests.pgherd.api.manifests import full, minimal
 from tests.pgherd.api.mutations import faults

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pgherd.api import Postgresql, parse_postgresql, schema_faults
+from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql, schema_faults
 from tests.pgherd.api.manifests import minimal
 from tests.pgherd.api.mutations import JSON, KEYS, LEAVES, Place, faults, mutations, valid_specs
 from tests.support.suite.tiers import every

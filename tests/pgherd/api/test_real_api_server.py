@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 from hypothesis import given, settings
 
-from pgherd.api import parse_operator_configuration, parse_postgresql, schema_faults
 from pgherd.api.configuration.compat import plain, to_crd
-from pgherd.api.configuration.crd_form import default_configuration
+from pgherd.api.configuration.crd_form import default_configuration, parse_operator_configuration
 from pgherd.api.configuration.options import all_options, value_of
 from pgherd.api.crd import crds
+from pgherd.api.manifest.postgresql import parse_postgresql, schema_faults
 from pgherd.errors import Fault, ManifestError
 from tests.pgherd.api.manifests import full, minimal
 from tests.pgherd.api.mutations import LEAVES, WRONG, mutations, valid_specs

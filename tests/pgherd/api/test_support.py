@@ -15,8 +15,9 @@ import pytest
 from pydantic import BaseModel
 
 from pgherd import api
-from pgherd.api import parse_configmap, parse_operator_configuration
 from pgherd.api.configuration.compat import option_warnings
+from pgherd.api.configuration.configmap import parse_configmap
+from pgherd.api.configuration.crd_form import parse_operator_configuration
 from pgherd.api.configuration.options import all_options
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.reference.docs import compatibility_page

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from pgherd.api import default_configuration, overridden
 from pgherd.api.configuration.checks import unusable_options
+from pgherd.api.configuration.crd_form import default_configuration, overridden
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import validate_object
 

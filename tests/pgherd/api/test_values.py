@@ -9,8 +9,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pgherd.api import KUBERNETES_VERSIONS, POSTGRES_VERSIONS, quantity
-from pgherd.api.types import END_OF_LIFE_VERSIONS, P_MEMORY_ACCEPTED, compiled, namespaced
+from pgherd.api import quantity
+from pgherd.api.types import (
+    END_OF_LIFE_VERSIONS,
+    KUBERNETES_VERSIONS,
+    P_MEMORY_ACCEPTED,
+    POSTGRES_VERSIONS,
+    compiled,
+    namespaced,
+)
 from pgherd.api.windows import Window, is_open, next_opening, parse_window
 
 

@@ -7,9 +7,11 @@ from typing import Any
 
 import pytest
 
-from pgherd.api import default_configuration, overridden, parse_configmap, parse_postgresql
+from pgherd.api.configuration.configmap import parse_configmap
+from pgherd.api.configuration.crd_form import default_configuration, overridden
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.checks import check_postgresql
+from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import validate_object
 from pgherd.desired.advice.advice import advice

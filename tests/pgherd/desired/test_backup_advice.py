@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pgherd.api import default_configuration
+from pgherd.api.configuration.crd_form import default_configuration
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import validate_object
 from tests.pgherd.api.manifests import minimal

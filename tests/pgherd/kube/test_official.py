@@ -9,9 +9,9 @@ import pytest
 
 UNWANTED = {"kubernetes.client", "kubernetes.dynamic", "kubernetes.aio.dynamic", "jsonschema", "requests"}
 AS_USUAL = """
-import pgherd.kube.official
+import pgherd.kube.auth_provider
 import kubernetes, kubernetes.aio, kubernetes.aio.config
-assert kubernetes.aio.config.load_kube_config is pgherd.kube.official.kube_config.load_kube_config
+assert kubernetes.aio.config.load_kube_config is pgherd.kube.auth_provider.kube_config.load_kube_config
 assert kubernetes.aio.watch.Watch
 assert kubernetes.__version__
 assert kubernetes.client.Configuration
@@ -30,8 +30,10 @@ def said(program: str) -> str:
 
 
 def test_the_operator_does_not_import_the_synchronous_client() -> None:
-    imported = said("import sys, pgherd.main; print(*sys.modules)").split()
-    assert "kubernetes.aio.config" in imported
+    imported = said(
+        "import sys, pgherd.main, pgherd.kube.connection, pgherd.kube.auth_provider; print(*sys.modules)"
+    ).split()
+    assert {"kubernetes.aio.client.rest", "kubernetes.aio.config"} <= set(imported)
     assert not UNWANTED & set(imported)
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 import copy
 from typing import Any
 
-from pgherd.api import OperatorConfiguration, parse_postgresql
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
+from pgherd.api.manifest.postgresql import parse_postgresql
 from pgherd.desired.context import Context, Credential
 from pgherd.facts.secret import Secret
 

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 import yaml
 
-from pgherd.api import KUBERNETES_VERSIONS
 from pgherd.api.crd import crds
+from pgherd.api.types import KUBERNETES_VERSIONS
 from pgherd.desired.poolers.container import OWN_POD, PLACES
 from pgherd.kube.election import lease_name
 from pgherd_pooler.metrics import AFTER_GATE

@@ -8,10 +8,9 @@ from pydantic import AfterValidator, Field
 
 from pgherd.api.base import Schema
 from pgherd.api.configuration.option import SAME, OptionSection, State, duration, option
-from pgherd.api.duration import Duration
 from pgherd.api.faults import problem
 from pgherd.api.manifest.embedded import FreeContainer
-from pgherd.api.types import CronText, Int32, StringMap, UInt32, WindowItem
+from pgherd.api.types import CronText, Duration, Int32, StringMap, UInt32, WindowItem
 from pgherd.api.windows import WindowOperation
 
 

@@ -6,9 +6,8 @@ from typing import Literal
 
 from pgherd.api.configuration.option import SAME, InCode, OptionSection, ReadinessMerge, State, duration, option
 from pgherd.api.configuration.roles import RoleDefinition
-from pgherd.api.duration import Duration
 from pgherd.api.manifest.embedded import Probe
-from pgherd.api.types import Int64, NamespacedName, StringMap
+from pgherd.api.types import Duration, Int64, NamespacedName, StringMap
 
 
 class Kubernetes(OptionSection):

@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from pgherd.api.configuration.option import SAME, OptionSection, State, duration, option
-from pgherd.api.duration import Duration
-from pgherd.api.types import Integer
+from pgherd.api.types import Duration, Integer
 
 
 class Timeouts(OptionSection):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from typing import Annotated, Self
 
 from pydantic import AfterValidator, Field, model_validator
@@ -26,14 +25,6 @@ Endpoint = Annotated[
     ),
     Schema({"pattern": P_ENDPOINT}),
 ]
-
-LOCATION_VARIABLE = re.compile(
-    r"WAL[GE]_\w+_PREFIX|WAL_\w+_(BUCKET|CONTAINER)|WAL_BUCKET_SCOPE_\w+|AZURE_STORAGE_ACCOUNT"
-    r"|AWS_ENDPOINT\w*|WAL[GE]_S3_ENDPOINT|AWS_(DEFAULT_)?REGION|(AZURE_STORAGE|GCS)_ENDPOINT|GOOGLE_BASE_URL"
-)
-"""Variables of a pod that say where its archive is. ``destination`` replaces them all."""
-COPY = "COPY_"
-"""Begins the variables of the copy."""
 
 
 class Bucket(ApiModel):

@@ -15,7 +15,7 @@ from collections.abc import Iterator, Mapping
 from pgherd.api import quantity
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.labels import VALUE_FIX, is_label_key, is_label_value
-from pgherd.api.manifest.backup import COPY, LOCATION_VARIABLE
+from pgherd.api.manifest.constants import COPY, LOCATION_VARIABLE
 from pgherd.api.manifest.containers import Resources
 from pgherd.api.manifest.names import LONGEST_SERVICE_NAME, new_name_faults, service_name_faults
 from pgherd.api.manifest.postgresql import Postgresql

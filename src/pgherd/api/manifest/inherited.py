@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from pgherd.api.manifest.server import SYNCHRONOUS_TIMEOUT_SECONDS
+from pgherd.api.manifest.constants import SYNCHRONOUS_TIMEOUT_SECONDS
 
 _RESOURCE_SIDES = {"requests": "request", "limits": "limit"}
 

@@ -9,7 +9,6 @@ from typing import Any
 from pydantic import Field, ValidationError
 
 from pgherd.api.base import ApiModel
-from pgherd.api.duration import Duration
 from pgherd.api.faults import faults_of
 from pgherd.api.manifest.database_options import LocaleOptions
 from pgherd.api.manifest.metadata import ObjectMetadata
@@ -17,7 +16,7 @@ from pgherd.api.manifest.postgresql import subject_of
 from pgherd.api.manifest.tenants import Name
 from pgherd.api.manifest.transfer import SecretName
 from pgherd.api.manifest.user_options import PasswordSource
-from pgherd.api.types import StringMap
+from pgherd.api.types import Duration, StringMap
 from pgherd.errors import ManifestError
 
 KIND = "PostgresDatabase"

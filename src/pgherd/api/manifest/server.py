@@ -32,10 +32,6 @@ class Server(ApiModel):
     """
 
 
-SYNCHRONOUS_TIMEOUT_SECONDS = 4
-"""Default of ``spec.synchronousTimeoutSeconds``."""
-
-
 class Patroni(ApiModel):
     """Settings for Patroni. A number of 0 counts as absent."""
 

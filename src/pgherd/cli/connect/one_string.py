@@ -21,7 +21,7 @@ from pgherd.client.session import Session
 from pgherd.client.tenant_secrets import tenant_hint
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
-from pgherd.desired.databases.connection_keys import POOLER
+from pgherd.desired.databases.uri_variants import POOLER
 from pgherd.errors import Forbidden, PgherdError
 from pgherd.facts.objects.config_and_storage import SecretObject
 

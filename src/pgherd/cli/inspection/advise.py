@@ -14,7 +14,7 @@ from pgherd.client.views.care import Care, read_care
 
 async def show(invocation: Invocation, selection: ClusterSelection, form: Format) -> None:
     """Print the advice for each cluster."""
-    async with invocation.session() as session:
+    async with invocation.light_session() as session:
         await show_each(session, selection, form, read_care, _print)
 
 

@@ -60,7 +60,7 @@ def _machine() -> list[Check]:
 
 async def _cluster(invocation: Invocation, everywhere: bool) -> list[Check]:
     try:
-        async with invocation.session() as session:
+        async with invocation.light_session() as session:
             checks = [check async for check in installation(session)]
             checks += [await rights(session), await operator_settings(session)]
             return [*checks, *await database_clusters(session, everywhere=everywhere)]

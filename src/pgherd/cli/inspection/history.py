@@ -15,7 +15,7 @@ from pgherd.cli.output import Format
 from pgherd.cli.selection import ClusterSelection, show_each
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.client.results.diagnosis import History, Reasons
-from pgherd.client.session import ReadingSession, Session
+from pgherd.client.session import LightSession, ReadingSession, Session
 from pgherd.client.views.overview import find
 from pgherd.client.views.performance import read_incidents
 from pgherd.errors import ManifestError
@@ -44,11 +44,11 @@ class HistoryOptions:
 
 async def show(invocation: Invocation, selection: ClusterSelection, options: HistoryOptions) -> None:
     """Print one line for each change and incident, the newest last."""
-    async with invocation.session() as session:
+    async with invocation.light_session() as session:
         await show_each(session, selection, options.form, partial(_read_history, most=options.most), _print_history)
 
 
-async def _read_history(session: Session, name: str, most: int) -> History:
+async def _read_history(session: LightSession, name: str, most: int) -> History:
     items = in_order(await _entries(session, name), await read_incidents(session, name))[-most:]
     entries = tuple(item for item in items if isinstance(item, Entry))
     return History(session.namespace, name, entries, tuple(item for item in items if isinstance(item, Incident)))

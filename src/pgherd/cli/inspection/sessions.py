@@ -17,7 +17,7 @@ STATEMENT_WIDTH = 60
 
 async def show(invocation: Invocation, name: str, member: str, form: Format) -> None:
     """Print the sessions. Raises PgherdError afterwards if no member has answered."""
-    async with invocation.session() as session:
+    async with invocation.light_session() as session:
         found = await read_sessions(session, name, member)
     output.result(found, form, partial(_print, width=None if form is Format.WIDE else STATEMENT_WIDTH))
     if all(one.sessions is None for one in found.members):

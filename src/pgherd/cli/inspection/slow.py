@@ -37,7 +37,7 @@ class SlowOptions:
 async def show(invocation: Invocation, name: str, options: SlowOptions) -> None:
     """Print the diagnosis. Raises PgherdError if there are no samples of the requested time."""
     question = Question(read_time(options.at) if options.at else None, member=options.member)
-    async with invocation.session() as session:
+    async with invocation.light_session() as session:
         seen = await read_performance(session, name, question)
     report = seen.report
     if not report.at:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Container, Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from pgherd.api.manifest.server import SYNCHRONOUS_TIMEOUT_SECONDS
+from pgherd.api.manifest.constants import SYNCHRONOUS_TIMEOUT_SECONDS
 from pgherd.client.objects import at_path
 from pgherd.facts.objects.merge_patch import merged
 

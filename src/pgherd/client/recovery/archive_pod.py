@@ -11,7 +11,7 @@ import secrets
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from pgherd.api.manifest.backup import COPY
+from pgherd.api.manifest.constants import COPY
 from pgherd.client.recovery.inherited import untracked
 from pgherd.client.session import Session
 from pgherd.client.views.members import CONTAINER

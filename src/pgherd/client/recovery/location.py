@@ -13,9 +13,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from pgherd.api.manifest.backup import COPY, Copy
+from pgherd.api.manifest.constants import COPY
 from pgherd.client.objects import Object
-from pgherd.desired.pods.archive_environment import access_environment
 from pgherd.desired.pods.environment import appended, escaped, variable
 
 S3, DIRECTORY = "WALG_S3_PREFIX", "WALG_FILE_PREFIX"
@@ -90,6 +89,9 @@ def with_own_archive(spec: Mapping[str, Any], location: Location | None) -> dict
 
 def second_store_sections(source: Object, timestamp: str, location: Location) -> dict[str, Any]:
     """Like :func:`clone_sections`, for the source's ``spec.backup.copy``, which the new cluster does not inherit."""
+    from pgherd.api.manifest.backup import Copy  # a listing of backups needs no models
+    from pgherd.desired.pods.archive_environment import access_environment
+
     store, metadata = Copy.model_validate(source["spec"]["backup"]["copy"]), source["metadata"]
     env = [variable(_OF_SECOND + location.variable, location.of_all_versions), *access_environment(store, _OF_SECOND)]
     env += [variable(f"{_OF_SECOND}AZURE_STORAGE_ACCOUNT", store.storage_account)] if store.storage_account else []

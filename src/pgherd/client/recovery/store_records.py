@@ -14,7 +14,7 @@ from typing import Any
 import yaml
 
 from pgherd.api.conditions import ConditionType
-from pgherd.api.manifest.backup import LOCATION_VARIABLE
+from pgherd.api.manifest.constants import LOCATION_VARIABLE
 from pgherd.client.objects import Object, at_path, conditions_of
 from pgherd.client.session import Session
 from pgherd.errors import AlreadyExists, Forbidden, ManifestError

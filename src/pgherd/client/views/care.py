@@ -18,7 +18,7 @@ from pgherd.api.quantity import parse
 from pgherd.client.manifests.recommended import missing
 from pgherd.client.objects import Object, at_path
 from pgherd.client.queries import json_values
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.client.views.defaults import read_defaults
 from pgherd.client.views.members import CONTAINER, Members, dynamic_configuration, read_members
 from pgherd.client.views.overview import find
@@ -56,7 +56,7 @@ class Care:
     """The age of the servers. It is apart from ``advice``, which scripts use as a health check."""
 
 
-async def read_care(session: Session, name: str) -> Care:
+async def read_care(session: LightSession, name: str) -> Care:
     """Read one database at a time, on all members. Raises PgherdError if the primary cannot be read."""
     resource = await find(session, name)
     members = await read_members(session, name, ask_patroni=False)
@@ -99,7 +99,7 @@ def on_settings(name: str, spec: Mapping[str, Any], kept: Container[str] = ()) -
         yield Advice("recommended", one.risk, named(set_field(assignments, one.cost), name))
 
 
-async def _kept_defaults(session: Session, resource: Object, found: Care) -> frozenset[str]:
+async def _kept_defaults(session: LightSession, resource: Object, found: Care) -> frozenset[str]:
     try:
         return (await read_defaults(session, resource)).kept
     except PgherdError as error:
@@ -128,7 +128,7 @@ def _distinct(advice: Sequence[Advice]) -> Iterable[Advice]:
 
 
 async def _copies(
-    session: Session, members: Members, pods: Sequence[str], database: str, found: Care
+    session: LightSession, members: Members, pods: Sequence[str], database: str, found: Care
 ) -> list[catalog.Database]:
     """Return the database on each member that answers, or nothing if the first one does not."""
 
@@ -143,13 +143,13 @@ async def _copies(
     return [copy for copy in copies if copy] if copies[0] else []
 
 
-async def _read(session: Session, members: Members, pod: str, query_in: tuple[str, str], kind: type[T]) -> T:
+async def _read(session: LightSession, members: Members, pod: str, query_in: tuple[str, str], kind: type[T]) -> T:
     query, database = query_in
     (value,) = await json_values(session, pod, members.superuser, [query], database)
     return msgspec.json.decode(value, type=kind)
 
 
-async def _memory_limit(session: Session, pod: str) -> int:
+async def _memory_limit(session: LightSession, pod: str) -> int:
     containers = (await session.kube.get(PODS.whole().at(session.namespace, pod)))["spec"]["containers"]
     limits = (
         at_path(container, ".resources.limits.memory") for container in containers if container["name"] == CONTAINER
@@ -157,7 +157,9 @@ async def _memory_limit(session: Session, pod: str) -> int:
     return int(parse(next(limits, None) or "0"))
 
 
-async def read_slot_dangers(session: Session, members: Members, pod: str, resource: Object) -> AsyncIterator[Advice]:
+async def read_slot_dangers(
+    session: LightSession, members: Members, pod: str, resource: Object
+) -> AsyncIterator[Advice]:
     """Yield the advice on slots. Raises PgherdError."""
     (value,) = await json_values(session, pod, members.superuser, [WITHOUT_JIT, slots.SLOTS], "postgres")
     if found := slots.of_consumers(msgspec.json.decode(value, type=list[slots.Slot]), resource["metadata"]["name"]):
@@ -166,7 +168,7 @@ async def read_slot_dangers(session: Session, members: Members, pod: str, resour
 
 
 async def read_database_dangers(
-    session: Session, members: Members, pod: str, database: str
+    session: LightSession, members: Members, pod: str, database: str
 ) -> AsyncIterator[Advice | str]:
     """Yield the advice on sequences and foreign keys, and a sentence for what was skipped. Raises PgherdError."""
 
@@ -190,7 +192,7 @@ async def read_database_dangers(
         yield f"database {database}: another transaction has locked the sequence {locked[0]}{others}"
 
 
-async def _owners(session: Session, resource: Object) -> slots.Owners:
+async def _owners(session: LightSession, resource: Object) -> slots.Owners:
     """Read the stored manifests as they are, because one that the operator refuses still has its slots."""
     streams = {
         slot_name(stream.get("database", ""), stream.get("applicationId", "")): f"spec.streams[{index}]"
@@ -211,7 +213,7 @@ async def _owners(session: Session, resource: Object) -> slots.Owners:
     return slots.Owners(frozenset(at_path(resource, ".spec.patroni.slots") or ()), streams, standbys)
 
 
-async def _moved_slot(session: Session, standby: str) -> str:
+async def _moved_slot(session: LightSession, standby: str) -> str:
     """Return the slot that a switch between clusters has given this standby. No manifest names it."""
     stored = await dynamic_configuration(session, standby)
     record = None if isinstance(stored, Unknown) else record_in(stored)

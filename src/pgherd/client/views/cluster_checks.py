@@ -14,7 +14,7 @@ from pgherd.api.types import KUBERNETES_VERSIONS
 from pgherd.client.objects import conditions_of
 from pgherd.client.permissions import Right, may
 from pgherd.client.refusals import USER_ROLES
-from pgherd.client.session import Session, Unread
+from pgherd.client.session import LightSession, Unread
 from pgherd.client.settings import UnclearSettings, UnknownSettings, of_cluster
 from pgherd.client.views.checks import Check, CheckState
 from pgherd.client.views.members import read_members
@@ -48,7 +48,7 @@ LISTED = 3
 CLUSTERS_AT_ONCE = 8
 
 
-async def installation(session: Session) -> AsyncIterator[Check]:
+async def installation(session: LightSession) -> AsyncIterator[Check]:
     """Check the API server's version and the CRDs. Raises PgherdError if the server is unreachable."""
     yield _version(await session.kube.server_version(), session.server)
     for definition in crds():
@@ -64,7 +64,7 @@ def _version(text: str, server: str) -> Check:
     return Check("API server", CheckState.WARNING, server_version, f"pgherd is tested with Kubernetes {supported}")
 
 
-async def _definition(session: Session, name: str, intent: str) -> Check:
+async def _definition(session: LightSession, name: str, intent: str) -> Check:
     title = f"definition {name.partition('.')[0]}"
     try:
         definition = await session.kube.get(CUSTOM_RESOURCE_DEFINITIONS.at("", name))
@@ -82,7 +82,7 @@ async def _definition(session: Session, name: str, intent: str) -> Check:
     )
 
 
-async def _discovered(session: Session, title: str, name: str) -> Check:
+async def _discovered(session: LightSession, title: str, name: str) -> Check:
     """Check a definition that the user may not read."""
     resources: tuple[Resource[Any], ...] = (POSTGRESQLS, OPERATOR_CONFIGURATIONS, *OPTIONAL)
     resource = next(one for one in resources if one.name == name)
@@ -111,7 +111,7 @@ def _needed() -> list[Right]:
     return [*needed, *(Right(verb, LEASES) for verb in ("create", "update", "patch"))]
 
 
-async def rights(session: Session) -> Check:
+async def rights(session: LightSession) -> Check:
     """Check whether this kubeconfig can run the operator, or else the commands in the session's namespace."""
     try:
         if not (of_operator := await _lacking(session, _needed(), "")):
@@ -128,7 +128,7 @@ async def rights(session: Session) -> Check:
     return Check("rights", CheckState.WARNING, f"{place}, you may not {_listed(lacking)}", fix)
 
 
-async def _lacking(session: Session, needed: Sequence[Right], namespace: str) -> list[Right]:
+async def _lacking(session: LightSession, needed: Sequence[Right], namespace: str) -> list[Right]:
     answers = await asyncio.gather(*(may(session.kube, right, namespace) for right in needed))
     return [right for right, allowed in zip(needed, answers, strict=True) if not allowed]
 
@@ -138,7 +138,7 @@ def _listed(lacking: Sequence[Right]) -> str:
     return ", ".join(map(str, lacking[:LISTED])) + more
 
 
-async def operator_settings(session: Session) -> Check:
+async def operator_settings(session: LightSession) -> Check:
     """Check that forecasts in the session's namespace can use the operator's settings."""
     try:
         settings = await of_cluster(replace(session, unread=Unread()))
@@ -152,7 +152,7 @@ async def operator_settings(session: Session) -> Check:
     return Check("settings", CheckState.OK, settings.source)
 
 
-async def database_clusters(session: Session, *, everywhere: bool) -> list[Check]:
+async def database_clusters(session: LightSession, *, everywhere: bool) -> list[Check]:
     """Check the clusters of the session's namespace, or of all. The first row says which."""
     if not everywhere:
         scope = Check("namespaces", CheckState.OK, f"only {session.namespace} is checked; -A checks all")
@@ -168,11 +168,11 @@ async def database_clusters(session: Session, *, everywhere: bool) -> list[Check
     return checks
 
 
-async def _of_namespace(session: Session) -> list[Check]:
+async def _of_namespace(session: LightSession) -> list[Check]:
     return [*await refused_objects(session), *await deletion_policies(session), *await server_ages(session)]
 
 
-async def deletion_policies(session: Session) -> list[Check]:
+async def deletion_policies(session: LightSession) -> list[Check]:
     """Check that the chart's admission policies are installed, if a cluster relies on them."""
     title, protected, bindings = "deletion protection", "", []
     try:
@@ -194,7 +194,7 @@ async def deletion_policies(session: Session) -> list[Check]:
     return [Check(title, CheckState.WARNING, found, "on Kubernetes 1.30 or later, install them: see docs/deletion.md")]
 
 
-async def refused_objects(session: Session) -> list[Check]:
+async def refused_objects(session: LightSession) -> list[Check]:
     """Repeat the refusals of pods and volumes that the clusters of the session's namespace report."""
     try:
         clusters = await session.kube.list(POSTGRESQLS.whole(), Selection(session.namespace))
@@ -211,7 +211,7 @@ async def refused_objects(session: Session) -> list[Check]:
     ]
 
 
-async def server_ages(session: Session) -> list[Check]:
+async def server_ages(session: LightSession) -> list[Check]:
     """Check the PostgreSQL versions that run in the session's namespace."""
     try:
         clusters = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
@@ -227,7 +227,7 @@ async def server_ages(session: Session) -> list[Check]:
     return [one for checks in results for one in checks]
 
 
-async def _server_age(session: Session, name: str) -> list[Check]:
+async def _server_age(session: LightSession, name: str) -> list[Check]:
     title = f"version of {name}"
     try:
         members = await read_members(session, name, ask_patroni=False)

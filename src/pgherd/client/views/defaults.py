@@ -12,7 +12,7 @@ from pgherd.api.manifest.server import Patroni
 from pgherd.api.reference.fields import option_defaults
 from pgherd.client.manifests.offline import offline_context, written_context
 from pgherd.client.objects import Object, at_path, controller_id
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.client.settings import of_cluster
 from pgherd.desired.context import Context
 from pgherd.desired.defaults import with_defaults
@@ -52,7 +52,7 @@ class Defaults:
     source: str
 
 
-async def read_defaults(session: Session, resource: Object) -> Defaults:
+async def read_defaults(session: LightSession, resource: Object) -> Defaults:
     """Return the defaults of a cluster. Raises PgherdError if the operator's configuration cannot be read."""
     settings = await of_cluster(session, "", controller_id(resource), resource["metadata"]["name"])
     try:
@@ -86,7 +86,7 @@ def with_cluster_defaults(observed: Observed, written: Context) -> Context:
     return with_defaults(ctx)
 
 
-async def read_origin(session: Session, manifest: Postgresql) -> Observed:
+async def read_origin(session: LightSession, manifest: Postgresql) -> Observed:
     """Read the objects that show the pods' version, their store and which operator created them.
 
     Missing objects are omitted. Forbidden ones are reported.

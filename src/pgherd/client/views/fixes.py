@@ -15,7 +15,7 @@ from pgdiagnosis import queries
 from pgdiagnosis.causes import CLUSTER, Cause, Fix, Kind
 from pgdiagnosis.report import Report
 from pgherd.client.queries import json_values
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.errors import PgherdError
 from pgherd.fields.paths import path_of
 
@@ -36,7 +36,7 @@ class Circumstances:
     holding: Collection[int]
 
 
-async def still_holding(session: Session, pod: str, superuser: str, report: Report) -> list[int]:
+async def still_holding(session: LightSession, pod: str, superuser: str, report: Report) -> list[int]:
     """Return the sessions of the fixes that still block others or keep their snapshot. The report is seconds old."""
     named = [(fix.signals, cause.cause) for cause in report.causes for fix in cause.fixes if fix.signals]
     if not named:

@@ -8,9 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar
-
-import aiohttp
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration, Origin
 from pgherd.api.configuration.options import value_of
@@ -30,6 +28,9 @@ from pgherd.observe.named_objects import NamedObjectsReader
 from pgherd.observe.surroundings import Surroundings
 from pgherd.observe.teams import TeamsApiError, TeamsReader
 from pgherd.planning.published_settings import WITHHELD, PublishedObjects
+
+if TYPE_CHECKING:
+    import aiohttp
 
 T = TypeVar("T")
 R = TypeVar("R")

@@ -28,7 +28,7 @@ from pgdiagnosis.rules.comparison import Comparison
 from pgdiagnosis.rules.suspects import suspects
 from pgdiagnosis.sessions import Session as DatabaseSession
 from pgherd.client.queries import json_script, json_values
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.client.views.fixes import Circumstances, applicable, still_holding
 from pgherd.client.views.members import read_members
 from pgherd.client.views.overview import find
@@ -92,7 +92,7 @@ class Performance:
         return [change for change in recent if change not in named and self.report.causes]
 
 
-async def read_performance(session: Session, name: str, question: Question) -> Performance:
+async def read_performance(session: LightSession, name: str, question: Question) -> Performance:
     """Return the report, with fixes that name this cluster. Raises PgherdError if no member can answer."""
     manifest = await find(session, name)
     members = await read_members(session, name, ask_patroni=False)
@@ -131,7 +131,7 @@ def _ended(answer: Report, member: str, clients: Sequence[MemberSessions]) -> se
     return set(sampled) - {one.pid for one in present}
 
 
-async def read_incidents(session: Session, name: str) -> list[Incident]:
+async def read_incidents(session: LightSession, name: str) -> list[Incident]:
     """Return the incidents of all members, oldest first. There are none for a user who may not use ``pods/exec``."""
     try:
         members = await read_members(session, name, ask_patroni=False)
@@ -145,7 +145,7 @@ async def read_incidents(session: Session, name: str) -> list[Incident]:
     return sorted(incidents, key=lambda incident: incident.began)
 
 
-async def current_statements(session: Session, pods: Sequence[str]) -> list[StatementRow]:
+async def current_statements(session: LightSession, pods: Sequence[str]) -> list[StatementRow]:
     """Return the heaviest statements of these members, with their plans."""
     reports = await _reports(session, pods, SamplesArguments(seconds=60))
     return [row for answer in reports.values() for row in answer.statements]
@@ -156,7 +156,7 @@ def named(fix: Fix, name: str) -> Fix:
     return fix if fix.database else replace(fix, code=fix.code.replace(CLUSTER, name, 1))
 
 
-async def _reports(session: Session, pods: Sequence[str], arguments: SamplesArguments) -> dict[str, Report]:
+async def _reports(session: LightSession, pods: Sequence[str], arguments: SamplesArguments) -> dict[str, Report]:
     """Return the reports of the members that have a sampler and answer. Raises Forbidden."""
 
     async def ask(pod: str) -> Report | None:
@@ -217,7 +217,7 @@ def _addressed(cause: Cause, name: str, replica: str) -> Cause:
     return replace(cause, fixes=tuple(named(fix, name) for fix in fixes))
 
 
-async def _watch(session: Session, pod: str, superuser: str) -> Report:
+async def _watch(session: LightSession, pod: str, superuser: str) -> Report:
     """Return the report of the next seconds. Raises PgherdError if the server does not answer.
 
     This diagnoses a member that has no sampler, such as one with the Spilo image, through psql.
@@ -240,7 +240,7 @@ async def _watch(session: Session, pod: str, superuser: str) -> Report:
     return report([frame], None, [], frame.end)
 
 
-async def _examine(session: Session, pod: str, superuser: str, running: DatabaseSession) -> Plan | None:
+async def _examine(session: LightSession, pod: str, superuser: str, running: DatabaseSession) -> Plan | None:
     """Return the plan, or None. Errors are dropped, because the server's messages contain constants."""
     if not (script := planning.psql_script(running.query)):
         return None

@@ -11,7 +11,7 @@ from datetime import UTC, date, datetime
 from pgdiagnosis.care import Advice
 from pgdiagnosis.causes import Fix
 from pgherd.client.queries import json_values
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.client.views.members import Members
 from pgherd.errors import PgherdError
 from pgjobs.server_versions import MAJORS, NEXT_UPDATE, ServerVersion
@@ -31,7 +31,7 @@ class RunningVersions:
     unseen: list[str] = field(default_factory=list)
 
 
-async def read_versions(session: Session, members: Members) -> RunningVersions:
+async def read_versions(session: LightSession, members: Members) -> RunningVersions:
     """Ask all servers, because their images differ during a rolling or lazy update."""
     found = RunningVersions()
 

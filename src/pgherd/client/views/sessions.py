@@ -17,7 +17,7 @@ from pgdiagnosis.causes import Fix
 from pgdiagnosis.charging import without_constants
 from pgdiagnosis.sessions import Session as DatabaseSession
 from pgherd.client.queries import json_values
-from pgherd.client.session import Session
+from pgherd.client.session import LightSession
 from pgherd.client.views.members import Members, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.stopped import no_server
@@ -87,7 +87,7 @@ class LongStatement:
     fix: Fix
 
 
-async def read_sessions(session: Session, name: str, member: str = "") -> ClusterSessions:
+async def read_sessions(session: LightSession, name: str, member: str = "") -> ClusterSessions:
     """Ask one member, or all. Raises PgherdError if there are no pods, and Forbidden without ``pods/exec``."""
     manifest, members = await asyncio.gather(find(session, name), read_members(session, name, ask_patroni=False))
     if not members.rows:
@@ -96,7 +96,7 @@ async def read_sessions(session: Session, name: str, member: str = "") -> Cluste
     return ClusterSessions(session.namespace, name, await sessions_of(session, members, pods))
 
 
-async def sessions_of(session: Session, members: Members, pods: Sequence[str]) -> tuple[MemberSessions, ...]:
+async def sessions_of(session: LightSession, members: Members, pods: Sequence[str]) -> tuple[MemberSessions, ...]:
     """Ask these members at the same time. Raises Forbidden."""
 
     async def ask(pod: str) -> MemberSessions:

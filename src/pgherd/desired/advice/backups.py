@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pgarchive import protection
 from pgarchive.copy.protection import missing_key
 from pgarchive.system.numbers import SCHEDULE, problem, retention_days
-from pgherd.api.manifest.backup import COPY
+from pgherd.api.manifest.constants import COPY
 from pgherd.desired.advice.field_warning import FieldWarning
 from pgherd.desired.context import Context
 from pgherd.desired.pods.archive_environment import backup_environment

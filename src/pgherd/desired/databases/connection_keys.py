@@ -20,6 +20,7 @@ from pgherd.desired.databases.prepared import prepared_databases, roles_of
 from pgherd.desired.databases.removal import named_databases
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret, encoded, encoded_secret
 from pgherd.desired.databases.uri_variants import EDITIONS, VARIANTS
+from pgherd.desired.databases.uri_variants import POOLER as POOLER
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.names import ServiceRole, pooler_name, service_name
 from pgherd.desired.per_context import per_context
@@ -32,8 +33,6 @@ from pgjobs.keys import CONNECTION_KEYS
 Changes = dict[str, Secret | str | None]
 
 PORT = "5432"
-POOLER = "pooler-"
-"""Prefix of the keys that lead to the primary's pooler."""
 _PLAIN = ("uri", "jdbc-uri", "pgpass")
 _ENCODED = r"[\w.~%-]*"
 _PLACE = f"(?P<host>[^:]*):{PORT}"

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from typing import Any
 
-from pgherd.desired.databases.rotation import login_date
+from pgherd.facts.databases.dated_logins import login_date
 from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.objects.view import fields
 from pgherd.facts.objects.workloads import StatefulSet

@@ -18,7 +18,6 @@ from pgherd.api.manifest.user_options import UserOptions
 from pgherd.desired.context import Context
 from pgherd.desired.databases.password_method import password_encryption, password_method
 from pgherd.desired.databases.prepared import prepared_databases, roles_of
-from pgherd.desired.databases.rotation import login_date
 from pgherd.desired.databases.secrets import RoleOrigin
 from pgherd.desired.databases.teams import TEAM, members_of
 from pgherd.desired.databases.user_options import user_options
@@ -27,6 +26,7 @@ from pgherd.desired.per_context import per_context
 from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, poolers, reserved
 from pgherd.errors import Fault
 from pgherd.facts.databases.catalogs import ROLE_FLAGS, SEARCH_PATH, path_text
+from pgherd.facts.databases.dated_logins import login_date
 from pgherd.facts.databases.verifiers import SCRAM
 from pgherd.facts.secret import Secret
 

@@ -10,19 +10,18 @@ out its own pods (spec lifecycle W-22).
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from datetime import date, timedelta
 from enum import StrEnum
 
 from pgherd.desired.context import Context
 from pgherd.desired.databases.secrets import RoleOrigin, RoleSecret
+from pgherd.facts.databases.dated_logins import login_date
 
 NEXT_USERNAME, NEXT_PASSWORD = "nextUsername", "nextPassword"
 """Secret keys that hold the next credentials during a rotation."""
 
 _BY_NAME = (RoleOrigin.SYSTEM, RoleOrigin.STREAM)
-_DATE = re.compile(r"[0-9]{6}")
 _LONGEST = 36500
 """Upper bound in days, because an option's value could overflow a date."""
 
@@ -80,14 +79,3 @@ def rotated_logins(names: Iterable[str]) -> dict[str, list[str]]:
         if login_date(role := name[: -len("YYMMDD")], name):
             logins.setdefault(role, []).append(name)
     return logins
-
-
-def login_date(role: str, login: str) -> date | None:
-    """The date in the name of a rotated login of this role; None for any other name."""
-    text = login.removeprefix(role)
-    if text == login or not _DATE.fullmatch(text):
-        return None
-    try:
-        return date.fromisoformat(f"20{text}")
-    except ValueError:
-        return None

@@ -11,6 +11,8 @@ from pgherd.facts.certificates import AUTHORITIES
 CERTIFICATES = "/etc/pgherd"
 """The directory in which an application mounts its certificates."""
 VERIFIED = f"sslmode=verify-full&sslrootcert={CERTIFICATES}/{AUTHORITIES}"
+POOLER = "pooler-"
+"""Prefix of the keys that lead to the primary's pooler."""
 _REQUIRE = "sslmode=require"
 _SCHEME = "postgresql://"
 _ASYNCPG = "postgresql+asyncpg://"

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import re
 
-from pgherd.api.manifest.backup import COPY, LOCATION_VARIABLE, Bucket, Copy
+from pgherd.api.manifest.backup import Bucket, Copy
+from pgherd.api.manifest.constants import COPY, LOCATION_VARIABLE
 from pgherd.desired.context import Context
 from pgherd.desired.manifest import Manifest
 from pgherd.desired.pods.environment import Environment, variable

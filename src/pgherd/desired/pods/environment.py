@@ -10,10 +10,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-
-from pydantic import SecretStr
+from typing import TYPE_CHECKING
 
 from pgherd.desired.manifest import Manifest, without_nulls
+
+if TYPE_CHECKING:
+    from pydantic import SecretStr
 
 Environment = list[Manifest]
 

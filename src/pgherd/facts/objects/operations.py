@@ -27,7 +27,7 @@ class OperationStep(Part, frozen=True, kw_only=True):
 
 
 class OperationSpec(Part, frozen=True, kw_only=True):
-    """Described in :mod:`pgherd.api.operation`."""
+    """Described in :mod:`pgherd.api.operation_spec`."""
 
     cluster: str = ""
     action: str = ""

@@ -25,7 +25,6 @@ from pgherd.desired.databases.rotation import (
     NEXT_USERNAME,
     Rotation,
     interval,
-    login_date,
     new_login,
     retention,
     rotated_logins,
@@ -34,6 +33,7 @@ from pgherd.desired.databases.rotation import (
 from pgherd.desired.databases.secrets import RoleSecret, encoded, encoded_secret
 from pgherd.desired.databases.user_options import password_sources
 from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.dated_logins import login_date
 from pgherd.facts.databases.verifiers import SCRAM
 from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.plan.cluster import Cluster

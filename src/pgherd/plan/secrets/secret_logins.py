@@ -19,11 +19,12 @@ from functools import cached_property
 from pgherd.desired.context import Context
 from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.databases.roles import LOGIN_OF, LONGEST_NAME, DesiredRoles, desired_roles
-from pgherd.desired.databases.rotation import NEXT_USERNAME, Rotation, login_date, rotated_logins, rotation
+from pgherd.desired.databases.rotation import NEXT_USERNAME, Rotation, rotated_logins, rotation
 from pgherd.desired.databases.secrets import RoleSecret, role_secrets
 from pgherd.desired.poolers.settings import reserved
 from pgherd.errors import Fault
 from pgherd.facts.databases.catalogs import Catalogs, RoleFacts
+from pgherd.facts.databases.dated_logins import login_date
 from pgherd.facts.databases.verifiers import method_of
 from pgherd.facts.objects.logins import login_role
 from pgherd.facts.observed import Observed

@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from pgherd.api import parse_configmap
 from pgherd.api.configuration.compat import option_warnings
+from pgherd.api.configuration.configmap import parse_configmap
 from pgherd.api.configuration.etcd import etcd_faults
 from pgherd.desired.advice.advice import advice
 from pgherd.desired.context import Context

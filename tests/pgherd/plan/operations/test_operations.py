@@ -7,7 +7,7 @@ from typing import Any, get_args
 
 import pytest
 
-from pgherd.api.operation import Action
+from pgherd.api.operation_spec import Action
 from pgherd.plan.operations.backup import NO_ARCHIVE
 from pgherd.plan.operations.operations import PLANNERS
 from pgherd.plan.operations.run_once import KEPT
