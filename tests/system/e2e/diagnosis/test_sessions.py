@@ -28,7 +28,9 @@ NAME = "acid-sessions"
 
 @pytest.fixture(scope="module")
 def replica(shared: Platform) -> Iterator[str]:
-    cluster = Cluster(shared.api, NAME).create(patroni=SYNCHRONOUS)
+    # Otherwise a conflict with the replay can cancel the long query before the test does.
+    postgresql = {"version": "18", "parameters": {"max_standby_streaming_delay": "-1"}}
+    cluster = Cluster(shared.api, NAME).create(patroni=SYNCHRONOUS, postgresql=postgresql)
     cluster.wait_healthy()
     yield next(pod for pod in cluster.pods() if pod != cluster.primary())
     cluster.destroy()
