@@ -18,8 +18,9 @@ from pgdiagnosis.scrubbing import scrub
 from pgherd.api.manifest.constants import LOCATION_VARIABLE
 from pgherd.api.manifest.postgresql import KIND, Postgresql
 from pgherd.facts.objects.tracking import TRACKING
+from pgherd.fields.free_text import SETTING_SECTIONS, may_be_secret, without_comment, without_passwords
 from pgherd.fields.paths import SENSITIVE, path_of
-from pgjobs.keys import CONTROLLER
+from pgjobs.keys import CONTROLLER, ROLLOUT_GROUP
 
 SOURCES = {"clone", "standby", "import_", "export"}
 """Sections that connect the cluster to other data. They can have credentials, and a restore must not repeat them."""
@@ -35,10 +36,8 @@ _ANNOTATION = re.compile(
     r"|metallb\.(io|universe\.tf)|prometheus\.io|iam\.amazonaws\.com|eks\.amazonaws\.com|azure\.workload\.identity"
     rf"|karpenter\.sh|cluster-autoscaler\.kubernetes\.io)/.+|(sidecar\.istio|linkerd)\.io/inject|{re.escape(CONTROLLER)}"
 )
-_SECRET_PARAMETER = re.compile(r"(?!password_encryption).*(pass|secret|token|salt|key$|conninfo|command).*", re.I)
-_PLAIN_PARAMETER = re.compile(r"[^.]+|(auto_explain|cron|pg_partman_bgw|pg_stat_statements|pgaudit|timescaledb)\..+")
-_PLAIN_VALUE = re.compile(r"on|off|true|false|-?\d{1,5}(\.\d+)?(kB|MB|GB|ms|s|min|h|d)?", re.I)
-_RULE_SECRET = re.compile(r'\b(ldapbindpasswd|radiussecrets?)=(?:"[^"]*"|[^\s"])+')
+_WITH_QUERY = re.compile(r"prometheus\.io/(param_|path=.*\?)")
+"""Matches ``KEY=VALUE`` of an annotation with the query of a scrape, which can have a token."""
 _VOLUME_SOURCES = frozenset(
     {"configMap", "downwardAPI", "emptyDir", "hostPath", "image", "nfs", "persistentVolumeClaim", "projected", "secret"}
 )
@@ -67,7 +66,7 @@ def archived_manifest(postgresql: Postgresql) -> ArchivedManifest:
     metadata, withheld = postgresql.metadata, list[str]()
     given = {
         "metadata": {
-            kind: {key: value for key, value in (entries or {}).items() if not TRACKING.fullmatch(key)}
+            kind: {key: value for key, value in (entries or {}).items() if _is_declared(key)}
             for kind, entries in (("labels", metadata.labels), ("annotations", metadata.annotations))
         },
         "spec": postgresql.spec.model_dump(mode="json", by_alias=True, exclude_none=True, exclude=SOURCES),
@@ -85,14 +84,18 @@ def archived_manifest(postgresql: Postgresql) -> ArchivedManifest:
     return ArchivedManifest(manifest, withheld)
 
 
+def _is_declared(key: str) -> bool:
+    return key == ROLLOUT_GROUP or not TRACKING.fullmatch(key)
+
+
 def _public(value: Any, path: Path, withhold: Callable[[str], None]) -> Any:
     """Return a mapping or a list without what may be a secret."""
     kept = {}
     for key, item in value.items() if isinstance(value, Mapping) else enumerate(value):
         place = (*path, key)
         if path == ("spec", "patroni", "pg_hba"):
-            kept[key] = scrub(_RULE_SECRET.sub(r"\1=withheld", item))
-            if kept[key] != item:
+            kept[key] = without_passwords(item)
+            if kept[key] != without_comment(item):
                 withhold(f"the password in {path_of(place)}")
         elif _is_secret(place, item):
             withhold(f"{path_of(path)}[{item['name']}]" if _is_named(key, item) else path_of(place))
@@ -118,13 +121,15 @@ def _is_secret(path: Path, value: Any) -> bool:
         return key in SENSITIVE and key != "env" and bool(value) and parent != "users"
     if not isinstance(value, str):
         return False
-    if parent.lower().endswith("annotations") and path[1] not in _BY_NAME and not _ANNOTATION.fullmatch(key):
+    is_annotation = parent.lower().endswith("annotations") and path[1] not in _BY_NAME
+    if is_annotation and (not _ANNOTATION.fullmatch(key) or _WITH_QUERY.match(f"{key}={value}")):
         return True
-    if path[:-1] == ("spec", "postgresql", "parameters"):
-        is_plain = _PLAIN_PARAMETER.fullmatch(key) or _PLAIN_VALUE.fullmatch(value)
-        if not is_plain or _SECRET_PARAMETER.fullmatch(key):
-            return True
-    return scrub(value) != value
+    return may_be_secret(key, value) if _is_setting(path) else scrub(value) != value
+
+
+def _is_setting(path: Path) -> bool:
+    """True for a parameter of the server, of a pooler or of a role, and not for a role that is named ``settings``."""
+    return path[-2] in SETTING_SECTIONS and not (len(path) == 4 and path[1] in _BY_NAME)
 
 
 def _has_secret(path: Path, value: Mapping[str, Any]) -> bool:

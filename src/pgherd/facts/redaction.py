@@ -14,11 +14,13 @@ import base64
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import Any
 from urllib.parse import quote
 
 from pgdiagnosis.scrubbing import HIDDEN as HIDDEN
 from pgdiagnosis.scrubbing import scrub
+from pgherd.fields.free_text import SETTING_SECTIONS, may_be_secret, without_passwords
 from pgherd.fields.paths import SENSITIVE
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
@@ -45,6 +47,32 @@ def hidden_texts(value: Any, *, hidden: bool = False) -> Iterator[str]:
             yield from hidden_texts(item, hidden=hidden)
     elif hidden and value not in (None, ""):
         yield str(value)
+
+
+def shareable(value: Any, secrets: set[str], key: str = "") -> Any:
+    """Like :func:`redacted`, but also for parameters, access rules, and documents that are stored as JSON text.
+
+    Adds the values of the hidden parameters to ``secrets``, so that the caller can find them elsewhere.
+    """
+    if isinstance(value, Mapping):
+        fields = {}
+        for name, item in value.items():
+            if key in SETTING_SECTIONS and isinstance(item, str) and may_be_secret(str(name), item):
+                secrets.add(item)
+                fields[name] = _hidden(item)
+            else:
+                fields[name] = _hidden(item) if _is_secret(str(name)) else shareable(item, secrets, str(name))
+        return fields
+    if isinstance(value, list | tuple):
+        return [shareable(item, secrets, key) for item in value]
+    if not isinstance(value, str):
+        return value
+    if value.startswith(("{", "[")):
+        with suppress(ValueError, RecursionError):
+            document = json.loads(value)
+            shared = shareable(document, secrets)
+            return value if shared == document else json.dumps(shared, ensure_ascii=False)
+    return without_passwords(value) if key == "pg_hba" else value
 
 
 def _is_secret(name: str) -> bool:

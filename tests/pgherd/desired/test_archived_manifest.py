@@ -45,6 +45,9 @@ def sidecar(**fields: Any) -> dict[str, Any]:
         ({"podAnnotations": {"checks": SECRET}}, "spec.podAnnotations.checks"),
         (parameters(primary_conninfo=f"host=a passfile={SECRET}"), "spec.postgresql.parameters.primary_conninfo"),
         (parameters(archive_command=f"send {SECRET}"), "spec.postgresql.parameters.archive_command"),
+        ({"userOptions": {"app": {"settings": {"app.jwt": SECRET}}}}, 'spec.userOptions.app.settings["app.jwt"]'),
+        ({"podAnnotations": {"prometheus.io/path": f"/m?t={SECRET}"}}, 'spec.podAnnotations["prometheus.io/path"]'),
+        ({"podAnnotations": {"prometheus.io/param_t": SECRET}}, 'spec.podAnnotations["prometheus.io/param_t"]'),
         (parameters(app__jwt=SECRET), 'spec.postgresql.parameters["app.jwt"]'),
         ({"databaseOptions": {"shop": {"initSql": [{"sql": SECRET}]}}}, "spec.databaseOptions.shop.initSql"),
         (
@@ -84,11 +87,34 @@ def test_a_withheld_value_opens_nothing() -> None:
     assert (spec["enableMasterLoadBalancer"], spec["additionalServices"]) == (False, [])
 
 
+@pytest.mark.parametrize(
+    ("options", "kept"),
+    [
+        (f'ldap "ldapbindpasswd=a {SECRET}" ldapbasedn=c', "ldap ldapbindpasswd=******** ldapbasedn=c"),
+        (f'ldap ldapbindpasswd="a # {SECRET}', "ldap ldapbindpasswd=********"),
+        (f'radius "radiussecrets"="""a b"",""{SECRET}"""', "radius radiussecrets=withheld"),
+        (f"md5 # log in with {SECRET}", "md5"),
+        ('ldap ldapprefix="cn=#a b"', 'ldap ldapprefix="cn=#a b"'),
+    ],
+)
+def test_an_access_rule_loses_its_password_and_its_comment(options: str, kept: str) -> None:
+    result = archived(patroni={"pg_hba": [f"host all all all {options}"]})
+    assert result.manifest["spec"]["patroni"]["pg_hba"] == [f"host all all all {kept}"]
+    assert bool(result.withheld) == ("passwd" in kept or "secrets" in kept)
+
+
+def test_a_canary_stays_one() -> None:
+    labels = {"pgherd.io/rollout-group": "1"}
+    assert archived({"labels": labels}).manifest["metadata"]["labels"] == labels
+
+
 def test_everything_else_stays() -> None:
     spec = {
         "users": {"app": ["createdb"], "command": ["login"]},
         "preparedDatabases": {"annotations": {"defaultUsers": True, "defaultSchema": "public"}},
-        "userOptions": {"app": {"passwordFrom": {"name": "app-password", "key": "password"}}},
+        "userOptions": {
+            "app": {"passwordFrom": {"name": "app-password", "key": "password"}, "settings": {"role": "a"}}
+        },
         "resources": {"limits": {"cpu": "2", "memory": "4Gi"}},
         "env": [FROM_SECRET, {"name": "WALG_S3_PREFIX", "value": "s3://team/shop"}, {"name": "WAL_S3_BUCKET"}],
         "backup": {"destination": "s3://shop", "endpoint": "https://store:9000", "secretName": "keys"},

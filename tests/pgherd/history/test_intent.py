@@ -76,6 +76,7 @@ def parameters(**values):
             "added the variable KEY",
         ),
         (parameters(my_token="hush"), parameters(my_token="quiet"), "changed my_token"),
+        (parameters(**{"app.jwt": "hush"}), parameters(**{"app.jwt": "quiet"}), "changed app.jwt"),
         ({}, {"patroni": {"pg_hba": ["host all all all ldap ldapbindpasswd=hush"]}}, "changed patroni.pg_hba"),
         ({}, parameters(a="1", b="2", c="", d="4"), 'set a to 1; set b to 2; set c to ""; 1 more change'),
     ],
@@ -85,6 +86,15 @@ def test_a_manifest_is_titled_with_its_intent(before, after, expected):
     assert title(entry) == expected
     released = replace(entry, causes=tuple(replace(cause, edits=()) for cause in entry.causes))
     assert title(*with_intent([released], after)) == expected
+
+
+def test_the_history_has_no_secret_of_a_role_or_an_access_rule():
+    def spec(word):
+        rules = [f'host all all all ldap ldapbindpasswd="a {word}"']
+        return {"userOptions": {"app": {"settings": {"app.jwt": word}}}, "patroni": {"pg_hba": rules}}
+
+    for before in ({}, spec("hush-before")):
+        assert b"hush" not in msgspec.json.encode(edited(before, spec("hush-after")))
 
 
 def test_many_users_are_counted():

@@ -11,6 +11,7 @@ import base64
 import io
 import json
 import os
+import sys
 import tarfile
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -38,7 +39,7 @@ from pgherd.client.views.plans import plan_of
 from pgherd.client.views.preview import preview_cluster
 from pgherd.errors import PgherdError
 from pgherd.facts.key import Key
-from pgherd.facts.redaction import HIDDEN, Scrubber, hidden_texts, redacted
+from pgherd.facts.redaction import HIDDEN, Scrubber, hidden_texts, shareable
 from pgherd.kube.client import LogOptions, Selection
 from pgherd.kube.resources import CHILDREN, PODS, POSTGRES_OPERATIONS, SECRETS, Ref
 from pgherd.observe.history import read_history
@@ -69,6 +70,21 @@ class _Bundle:
             self.files[name] = await read()
         except PgherdError as error:
             self.missing.append(f"{name}: {error}")
+
+    def as_yaml(self, obj: Mapping[str, Any]) -> str:
+        """Lines are not folded, because the scrubber would not recognize a secret with a line break in it."""
+        metadata = {key: value for key, value in (obj.get("metadata") or {}).items() if key != "managedFields"}
+        shared = self._shareable({**obj, "metadata": metadata})
+        return yaml.safe_dump(shared, sort_keys=False, allow_unicode=True, width=sys.maxsize)
+
+    def as_json(self, value: Any) -> str:
+        return json.dumps(self._shareable(value), indent=1, ensure_ascii=False, default=str) + "\n"
+
+    def _shareable(self, value: Any) -> Any:
+        found: set[str] = set()
+        shared = shareable(value, found)
+        self.secrets |= {text for text in found if len(text) >= SHORTEST_VARIABLE}
+        return shared
 
 
 async def report(invocation: Invocation, name: str, file: str, form: Format = Format.TABLE) -> None:
@@ -102,13 +118,13 @@ async def _collect(session: Session, name: str, resource: Mapping[str, Any]) -> 
     await _objects(session, resource, f"{label}={name}", bundle)
 
     async def status() -> str:
-        return _json(document((await overview(session, name)).status))
+        return bundle.as_json(document((await overview(session, name)).status))
 
     async def plan() -> str:
-        return _json(document(await plan_of(session, await preview_cluster(session, name, ""), detailed=True)))
+        return bundle.as_json(document(await plan_of(session, await preview_cluster(session, name, ""), detailed=True)))
 
     async def history() -> str:
-        return _json(document(await read_history(session.kube, Key(session.namespace, name))))
+        return bundle.as_json(document(await read_history(session.kube, Key(session.namespace, name))))
 
     await bundle.add("status.json", status)
     await bundle.add("plan.json", plan)
@@ -127,7 +143,7 @@ async def _settings(session: Session, resource: Mapping[str, Any], bundle: _Bund
         bundle.missing.append(f"configuration.yaml: {error}")
         return None
     published = settings.publication.settings.options if settings.publication is not None else {}
-    bundle.files["configuration.yaml"] = _yaml(published if settings.is_published else settings.content)
+    bundle.files["configuration.yaml"] = bundle.as_yaml(published if settings.is_published else settings.content)
     bundle.secrets |= set(_hidden(settings.content))
     return settings
 
@@ -135,7 +151,7 @@ async def _settings(session: Session, resource: Mapping[str, Any], bundle: _Bund
 async def _objects(session: Session, resource: Mapping[str, Any], labels: str, bundle: _Bundle) -> None:
     """Add the resource and its children, including pods and Patroni's objects."""
     name = resource["metadata"]["name"]
-    bundle.files["postgresql.yaml"] = _yaml(resource)
+    bundle.files["postgresql.yaml"] = bundle.as_yaml(resource)
     bundle.secrets |= set(_hidden(resource))
     for kind in (*CHILDREN, POSTGRES_OPERATIONS):
         try:
@@ -150,7 +166,9 @@ async def _objects(session: Session, resource: Mapping[str, Any], labels: str, b
             if kind is SECRETS:
                 bundle.secrets |= set(_values(obj))
                 obj = {**obj, "data": dict.fromkeys(obj.get("data") or {}, HIDDEN)}
-            bundle.files[f"objects/{kind.kind}-{obj['metadata']['name']}.yaml"] = _yaml({"kind": kind.kind, **obj})
+            bundle.files[f"objects/{kind.kind}-{obj['metadata']['name']}.yaml"] = bundle.as_yaml(
+                {"kind": kind.kind, **obj}
+            )
 
 
 def _values(secret: Mapping[str, Any]) -> Iterator[str]:
@@ -185,15 +203,6 @@ async def _log(session: Session, pod: Ref[Any], options: LogOptions) -> str:
 def _hidden(value: Any) -> Iterator[str]:
     """Values of sensitive fields that are too long to be ordinary words."""
     return (text for text in hidden_texts(value) if len(text) >= SHORTEST_VARIABLE)
-
-
-def _yaml(obj: Mapping[str, Any]) -> str:
-    metadata = {key: value for key, value in (obj.get("metadata") or {}).items() if key != "managedFields"}
-    return yaml.safe_dump(redacted({**obj, "metadata": metadata}), sort_keys=False, allow_unicode=True)
-
-
-def _json(value: Any) -> str:
-    return json.dumps(redacted(value), indent=1, ensure_ascii=False, default=str) + "\n"
 
 
 def _write(path: Path, files: Mapping[str, str]) -> None:

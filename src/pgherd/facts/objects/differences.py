@@ -7,7 +7,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from pgherd.facts.redaction import LAST_APPLIED, redacted
+from pgherd.facts.redaction import LAST_APPLIED, shareable
+from pgherd.fields.free_text import SETTING_SECTIONS, may_be_secret
 from pgherd.fields.paths import SENSITIVE, path_of
 
 SERVERS_OWN = ("managedFields", "resourceVersion", "generation", "creationTimestamp", "uid", "selfLink")
@@ -88,9 +89,11 @@ def by_name(value: Any) -> dict[str, Any] | None:
 def shown_value(value: Any, at: tuple[str | int, ...], secret: bool = False) -> str:
     """Format the value of a field as JSON, unless it may be secret. ``secret`` marks a field of a Secret."""
     below_data = secret and at[:1] in (("data",), ("stringData",))
-    text = json.dumps(redacted(value), ensure_ascii=False, default=str)
+    text = json.dumps(shareable(value, set(), str(at[-1]) if at else ""), ensure_ascii=False, default=str)
     path = " ".join(str(part) for part in at).lower()
     if below_data or SENSITIVE.intersection(at) or any(word in path for word in _SECRET_WORDS):
+        return REDACTED
+    if len(at) > 1 and at[-2] in SETTING_SECTIONS and isinstance(value, str) and may_be_secret(str(at[-1]), value):
         return REDACTED
     if secret and isinstance(value, Mapping):
         return "an object"

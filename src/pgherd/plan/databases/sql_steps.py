@@ -16,6 +16,7 @@ from dataclasses import asdict, dataclass, field
 from pgherd.desired.databases.pooler_lookup import SOURCE
 from pgherd.facts.databases.catalogs import DatabaseLocale
 from pgherd.facts.secret import Secret
+from pgherd.fields.free_text import may_be_secret
 from pgherd.plan.steps import Impact, Step
 from pgjobs.sql_quoting import readable_identifier
 
@@ -171,12 +172,13 @@ class SetRoleSetting(RoleStep):
     """``ALTER ROLE … SET`` for one database, or for all."""
 
     setting: str
-    value: str
+    value: str = field(repr=False)
     database: str = ""
 
     def describe(self) -> str:
         place = f" in {database_subject(self.database)}" if self.database else ""
-        return f"set {self.setting} of {self.subject}{place} to {self.value}"
+        value = "" if may_be_secret(self.setting, self.value) else f" to {self.value}"
+        return f"set {self.setting} of {self.subject}{place}{value}"
 
 
 @dataclass(frozen=True, kw_only=True)

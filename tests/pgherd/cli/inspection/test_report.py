@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import json
 import tarfile
 from pathlib import Path
 
@@ -11,11 +12,12 @@ import yaml
 
 from pgherd.cli.inspection.report import report
 from pgherd.errors import PgherdError
-from pgherd.kube.resources import POSTGRESQLS, SECRETS
+from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS, SECRETS
 from tests.pgherd.cli.servers import ROOT, Server
 
 NAME = "acid-minimal-cluster"
 PASSWORD, KEY = "Tr0ub4dor'&3", "a-key-of-the-object-store"
+JWT, BIND = "signs-the-tokens", "binds-to-ldap"
 
 
 @pytest.fixture
@@ -24,7 +26,13 @@ async def files(server: Server, tmp_path: Path) -> dict[str, str]:
     manifest = yaml.safe_load((ROOT / "examples/minimal.yaml").read_text())
     manifest["metadata"] |= {"namespace": "default", "annotations": {"note": f"log in with {PASSWORD}"}}
     manifest["spec"]["env"] = [{"name": "AWS_SECRET_ACCESS_KEY", "value": KEY}]
+    manifest["spec"]["userOptions"] = {"zalando": {"settings": {"app.jwt": JWT, "work_mem": "77MB"}}}
+    rules = {"pg_hba": [f'host all all all ldap ldapbindpasswd="it {BIND}"', f"host all all all md5 # {BIND}"]}
+    manifest["spec"]["patroni"] = rules
     await server.kube.create(POSTGRESQLS, manifest)
+    stored: dict[str, object] = {"name": f"{NAME}-config", "namespace": "default", "labels": {"cluster-name": NAME}}
+    stored["annotations"] = {"config": json.dumps(rules), "step": f"set app.jwt to {JWT}"}
+    await server.kube.create(CONFIG_MAPS, {"apiVersion": "v1", "kind": "ConfigMap", "metadata": stored})
     metadata = {"name": f"postgres.{NAME}", "namespace": "default", "labels": {"cluster-name": NAME}}
     data = {"username": "postgres", "password": PASSWORD}
     encoded = {key: base64.b64encode(value.encode()).decode() for key, value in data.items()}
@@ -40,11 +48,13 @@ async def test_no_file_has_a_secret(files: dict[str, str]) -> None:
         files
     )
     everything = "\n".join(files.values())
-    for secret in (PASSWORD, KEY):
+    for secret in (PASSWORD, KEY, JWT, BIND):
         assert secret not in everything
         assert base64.b64encode(secret.encode()).decode() not in everything
     assert "log in with ********" in files["postgresql.yaml"]
     assert NAME in files["postgresql.yaml"]
+    assert "work_mem: 77MB" in files["postgresql.yaml"]
+    assert "host all all all ldap" in files[f"objects/ConfigMap-{NAME}-config.yaml"]
 
 
 async def test_nothing_is_overwritten(server: Server, files: dict[str, str], tmp_path: Path) -> None:

@@ -357,3 +357,9 @@ def test_a_team_takes_over_no_superuser(name: str) -> None:
     assert f"role {name} is a superuser that no team has created" in str(blocked)
     of_a_team = replace(dba, member_of=(Membership("zalandos"),))
     assert not any(isinstance(item, Blocked) for item in role_changes(one(member), catalogs(of_a_team, people, ADMIN)))
+
+
+def test_a_step_hides_a_setting_that_may_be_a_secret() -> None:
+    step = SetRoleSetting(role="app", setting="app.jwt_secret", value="hunter2", reason="it differs")
+    assert step.describe() == "set app.jwt_secret of role/app"
+    assert "hunter2" not in repr(step)
