@@ -134,3 +134,14 @@ def test_a_search_names_the_time_that_it_could_not_read() -> None:
     assert gaps(errors, is_cut=True) == [f"the log is long, so {earlier} were not searched"]
     assert gaps(errors, is_cut=False) == [f"Kubernetes has no {earlier}"]
     assert gaps(LogFilter(since=datetime(2026, 12, 17, 21, 40, 3, tzinfo=UTC)), is_cut=True) == []
+
+
+@pytest.mark.parametrize(("zone", "hour", "zones"), [("UTC", 15, {}), ("+03", 12, {}), ("CET", 15, {"acid-0": "CET"})])
+def test_a_time_zone_is_applied_or_reported(zone: str, hour: int, zones: dict[str, str]) -> None:
+    record = {"timestamp": f"2026-12-17 15:00:00.000 {zone}", "pid": 7, "error_severity": "LOG"}
+    printed = [json.dumps(record | {"message": text}) for text in ("checkpoint starting: time", "other")]
+    found = combined([search_lines("acid-0", printed, LogFilter(), None, is_cut=False)])
+    assert [(line.time, line.text) for line in found.lines] == [
+        (datetime(2026, 12, 17, hour, tzinfo=UTC), "[7] LOG:  other")
+    ]
+    assert found.zones == zones

@@ -154,7 +154,7 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
     postgres: Annotated[
         bool, typer.Option("--postgres", help="Read PostgreSQL's log file. Works even if PostgreSQL is down.")
     ] = False,
-    since: Annotated[str, typer.Option(help="Only lines since a time, or of the last 90m or 2h.")] = "",
+    since: Annotated[str, typer.Option(help="Only lines since a time, or of the last 90m, 2h or 3d.")] = "",
     role: Annotated[str, typer.Option(help="Only records of sessions that logged in as this role.")] = "",
     severity: Annotated[
         Literal["warning", "error", "fatal", "panic"] | None,
@@ -167,6 +167,7 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
     from pgherd.cli.inspection import logs as logs_
     from pgherd.client.views.log_search import LogFilter, read_since
     from pgherd.client.views.members import CONTAINER
+    from pgherd.errors import PgherdError
     from pgherd.kube.client import LogOptions
 
     member = one_member(member, as_option)
@@ -178,8 +179,12 @@ def logs(  # noqa: PLR0913 - the parameters of a command are its options
     if follow and output.for_programs:
         raise typer.BadParameter("--follow prints no single document. For JSON lines, pass --raw instead of --output")
 
-    async def show() -> None:
+    try:
         only = LogFilter(read_since(since) if since else None, role=role, severity=severity or "", with_routine=raw)
+    except PgherdError as error:
+        raise typer.BadParameter(str(error)) from None
+
+    async def show() -> None:
         if postgres:
             await logs_.show_postgres(invocation_of(context), name, member, tail, only, output)
         elif everything:

@@ -65,6 +65,8 @@ class LogLine:
     role: str = ""
     is_routine: bool = False
     printed: tuple[str, ...] = field(default=(), repr=False, compare=False)
+    zone: str = field(default="", repr=False)
+    """A record's time zone if it has no known offset, such as CET. ``time`` is then that clock's reading."""
 
     @property
     def severity(self) -> str:
@@ -105,11 +107,15 @@ def read_lines(source: str, lines: Iterable[str]) -> list[LogLine]:
 def _entry(source: str, line: str) -> LogLine:
     """The fields of a record decide, because its text has names that a client has chosen."""
     if record := _record(line):
+        clock, _, zone = str(record["timestamp"]).rpartition(" ")
+        exact = parse_time(f"{clock}{zone}") if zone.startswith(("+", "-")) else None
+        record = {**record, "timestamp": f"{clock} UTC"}
         time, text = _time(log_records.as_text(record))
+        time, zone = (exact.astimezone(UTC), "") if exact else (time, "" if zone in ("UTC", "GMT") else zone)
         level, role = str(record.get("error_severity", "LOG")), str(record.get("user", ""))
         bare = {name: value for name, value in record.items() if name not in ("remote_host", "application_name")}
         routine = log_records.ROUTINE in record or is_routine(_time(log_records.as_text(bare))[1])
-        return LogLine(source, time, level, SCRUBBER.scrub(text), role, routine, (line,))
+        return LogLine(source, time, level, SCRUBBER.scrub(text), role, routine, (line,), zone)
     time, text = _time(line)
     found = _LEVEL.search(text[:120])
     return LogLine(source, time, found[1] if found else "", SCRUBBER.scrub(text), "", is_routine(text), (line,))

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import asyncio
 import io
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import TypeVar
 
 import msgspec
@@ -84,6 +85,8 @@ class LogSearch:
     """Pod → a sentence that says which lines were not searched, and why."""
     silent: Mapping[str, str] = field(default_factory=dict)
     """Pod → the reason why its log could not be read."""
+    zones: Mapping[str, str] = field(default_factory=dict)
+    """Pod → the time zone of its log, if that has no known offset. Its times were read as if they were UTC."""
 
 
 async def search_logs(session: Session, pods: Mapping[str, str], only: LogFilter, count: int) -> LogSearch:
@@ -108,6 +111,7 @@ def combined(searches: Sequence[LogSearch], count: int | None = None) -> LogSear
         routine=sum(search.routine for search in searches),
         gaps={pod: gap for search in searches for pod, gap in search.gaps.items()},
         silent={pod: reason for search in searches for pod, reason in search.silent.items()},
+        zones={pod: zone for search in searches for pod, zone in search.zones.items()},
     )
 
 
@@ -140,7 +144,9 @@ def search_lines(pod: str, printed: Sequence[str], only: LogFilter, count: int |
             gap = f"the log is long, so {earlier} were not searched"
         elif only.selects:
             gap = f"Kubernetes has no {earlier}"
-    return LogSearch([matching[one] for one in kept], has_earlier, len(period) - len(kept), {pod: gap} if gap else {})
+    gaps = {pod: gap} if gap else {}
+    zones = next(({pod: line.zone} for line in lines if line.zone), {})
+    return LogSearch([matching[one] for one in kept], has_earlier, len(period) - len(kept), gaps, zones=zones)
 
 
 def _last(items: Sequence[T], count: int | None) -> Sequence[T]:
@@ -150,7 +156,8 @@ def _last(items: Sequence[T], count: int | None) -> Sequence[T]:
 def read_since(text: str) -> datetime:
     """Parse a duration before now, or a time. Raises PgherdError."""
     try:
-        return datetime.now(UTC) - abs(parse_duration(text))
+        days = re.fullmatch(r"(\d+)d", text)
+        return datetime.now(UTC) - (timedelta(days=int(days[1])) if days else abs(parse_duration(text)))
     except (ValueError, OverflowError):
         pass
     try:

@@ -97,6 +97,7 @@ def test_what_a_filter_cannot_judge_is_reported(tmp_path: Path) -> None:
 def test_since_is_a_duration_or_a_time() -> None:
     before = datetime.now(UTC)
     assert before <= read_since("90m") + timedelta(minutes=90) <= datetime.now(UTC)
+    assert before <= read_since("3d") + timedelta(days=3) <= datetime.now(UTC)
     assert read_since("2020-03-02T12:00Z").timestamp() == NOON
     with pytest.raises(PgherdError, match="--since: 'yesterday' is not a valid time"):
         read_since("yesterday")
