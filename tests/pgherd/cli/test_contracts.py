@@ -88,3 +88,8 @@ def test_an_empty_selector_selects_no_fleet(command: str) -> None:
 def test_a_command_takes_either_a_name_or_a_selector(words: str) -> None:
     ended = CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words.split()])
     assert (ended.exit_code, "give either the name" in ended.stderr) == (64, True)
+
+
+@pytest.mark.parametrize("words", ["wait acid-a -A", "logs acid-a --since yesterday"])
+def test_a_wrong_value_is_a_usage_error(words: str) -> None:
+    assert CliRunner().invoke(app, ["--kubeconfig", "/nowhere", *words.split()]).exit_code == 64

@@ -74,7 +74,7 @@ def test_an_archive_is_the_latest_only_if_no_other_place_may_have_later_data(
 @pytest.mark.parametrize(
     ("archives", "uid", "refusal"),
     [
-        ([], "", "no archive of a deleted cluster prod/acid-shop was found"),
+        ([], "", "no archive of a deleted cluster prod/acid-shop was found. To search all namespaces"),
         ([stored(A)], B, f"with the uid {B} was found"),
         ([stored(A)], "a", "too short"),
         ([stored(A), stored("")], "", f"several archives: {A}, none"),

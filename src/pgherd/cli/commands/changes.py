@@ -168,6 +168,8 @@ def wait_for(
     """
     from pgherd.cli.changes import wait
 
+    if everywhere and any("/" not in name for name in names or ()):
+        raise typer.BadParameter("give either names or -A. A name may have the form NAMESPACE/NAME")
     selection = selection_of(names, everywhere, labels)
     run(wait.wait(invocation_of(context), selection, wait.WaitOptions(timeout, output)))
 

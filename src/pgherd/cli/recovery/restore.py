@@ -119,6 +119,9 @@ async def _plan(session: Session, name: str, timestamp: RecoveryTime | None, opt
     """Without a ``timestamp``, the time is the end of the named backup."""
     exists = not name or await session.kube.find(POSTGRESQLS.at(session.namespace, name)) is not None
     source = await find(session, name) if exists and not options.uid else None
+    if source is not None and source["metadata"].get("deletionTimestamp"):
+        fix = f"wait until pgherd get no longer lists it; pgherd status {name} shows what remains"
+        raise PgherdError(f"postgresql {session.namespace}/{name} is still being deleted. To fix: {fix}")
     if not (options.dry_run or sys.stdin.isatty()):
         # Reading the archive takes long, and the later question would fail as well.
         confirm(f"Create a new cluster with the data of {session.namespace}/{name}?", yes=options.yes)

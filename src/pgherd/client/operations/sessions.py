@@ -79,7 +79,8 @@ async def find_target(session: Session, name: str, member: str, pid: int) -> Tar
     (value,) = await json_values(session, row.name, members.superuser, [queries.client_session(pid)], "postgres")
     for found in msgspec.json.decode(value, type=list[DatabaseSession]):
         return Target(row.name, members.superuser, without_constants(found))
-    raise NotFound(f"{row.name} has no client session with the PID {pid}; it may have ended", code=404)
+    elsewhere = ". For a session on a replica, pass --member" if not member and len(members.rows) > 1 else ""
+    raise NotFound(f"{row.name} has no client session with the PID {pid}; it may have ended{elsewhere}", code=404)
 
 
 async def send(session: Session, target: Target, signal: Signal) -> SentSignal:

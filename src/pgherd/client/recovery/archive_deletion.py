@@ -6,6 +6,7 @@ the store for writers and readers that Kubernetes cannot see (:mod:`pgarchive.ex
 
 from __future__ import annotations
 
+import base64
 import json
 import re
 from collections.abc import Iterator, Sequence
@@ -19,7 +20,11 @@ from pgherd.client.recovery.deleted import DeletedArchive, Owner, deleted_archiv
 from pgherd.client.session import Session
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS
+from pgherd.kube.resources import CONFIG_MAPS, POSTGRESQLS, SECRETS
+
+_PLACE = re.compile(r"\w*(_PREFIX|_SUFFIX|_PATH|_UID)")
+"""Variables that can have the path or the uid of an archive."""
+_SOURCES = {"configMap": CONFIG_MAPS.whole(), "secret": SECRETS.whole()}
 
 
 @dataclass(frozen=True)
@@ -56,7 +61,7 @@ async def deletable_archive(session: Session, name: str, uid: str) -> DeletedArc
         raise PgherdError(f"{archive.location} names no owner, so a cluster elsewhere may use it. To fix: {fix}")
     if archive.problem and not archive.backups and archive.manifest is None:
         raise PgherdError(f"the archive of {name} cannot be read: {archive.problem}")
-    await _require_unused(session, archive)
+    await require_unused(session, archive)
     return archive
 
 
@@ -78,7 +83,7 @@ def deletion_of(archive: DeletedArchive) -> ArchiveDeletion:
 async def delete_archive(session: Session, archive: DeletedArchive) -> ArchiveDeletion:
     """Delete the archive and its copy. Raises PgherdError; an interrupted deletion can be repeated."""
     # A cluster may have appeared while the user was asked.
-    await _require_unused(session, archive)
+    await require_unused(session, archive)
     planned, record = deletion_of(archive), archive.record
     access = dict(record.access if record else {})
     if planned.copy_location and archive.manifest:
@@ -90,14 +95,43 @@ async def delete_archive(session: Session, archive: DeletedArchive) -> ArchiveDe
     return replace(planned, is_deleted=True, objects=erased["objects"], copy_problem=erased["copy_problem"] or None)
 
 
-async def _require_unused(session: Session, archive: DeletedArchive) -> None:
+async def require_unused(session: Session, archive: DeletedArchive) -> None:
+    """Raises PgherdError if a cluster of any namespace uses the archive, or if that cannot be read."""
     try:
-        clusters = await session.kube.list(POSTGRESQLS.whole(), Selection())
+        listed = await session.kube.list(POSTGRESQLS.whole(), Selection())
+        clusters = [await _with_values(session, cluster) for cluster in listed]
     except Forbidden as refusal:
         problem = f"a clone or a standby cluster in another namespace may use {archive.location}: {refusal}"
-        raise PgherdError(f"{problem}. To fix: ask a user who may list the clusters of all namespaces") from None
+        fix = "ask a user who may list the clusters of all namespaces, and read their variables"
+        raise PgherdError(f"{problem}. To fix: {fix}") from None
     if users := list(users_of(archive, clusters)):
         raise PgherdError(f"{archive.location} is in use: {'; '.join(users)}")
+
+
+async def _with_values(session: Session, cluster: Object) -> Object:
+    """Add to ``spec.env`` the values from ConfigMaps and Secrets that can name an archive."""
+    namespace, spec = cluster["metadata"]["namespace"], cluster["spec"]
+    env = list(spec.get("env") or ())
+    for kind in _SOURCES:
+        for source in spec.get("envFrom") or ():
+            if ref := source.get(f"{kind}Ref"):
+                values = await _values(session, kind, namespace, ref.get("name"))
+                env += [{"name": (source.get("prefix") or "") + key, "value": values[key]} for key in values]
+        for variable in spec.get("env") or ():
+            if _PLACE.fullmatch(variable["name"]) and (ref := at_path(variable, f".valueFrom.{kind}KeyRef")):
+                values = await _values(session, kind, namespace, ref.get("name"))
+                env.append({"name": variable["name"], "value": values.get(ref.get("key"))})
+    return {**cluster, "spec": {**spec, "env": env}}
+
+
+async def _values(session: Session, kind: str, namespace: str, name: str | None) -> dict[str, str]:
+    if not name:
+        return {}
+    found = await session.kube.find(_SOURCES[kind].at(namespace, name))
+    data: dict[str, str] = (found or {}).get("data") or {}
+    if kind == "secret":
+        data = {key: base64.b64decode(value).decode("utf-8", "replace") for key, value in data.items()}
+    return {key: value.strip() for key, value in data.items()}
 
 
 def users_of(archive: DeletedArchive, clusters: Sequence[Object]) -> Iterator[str]:
@@ -111,7 +145,7 @@ def users_of(archive: DeletedArchive, clusters: Sequence[Object]) -> Iterator[st
         if metadata["uid"] == archive.uid or (is_namesake and not archive.uid):
             yield f"it belongs to {key}. To fix: wait until that cluster is deleted"
         elif _names(archive, others):
-            yield f"{key} follows it or writes to it. To fix: remove it from spec.standby or spec.env there"
+            yield f"{key} follows it or writes to it. To fix: remove it from spec.standby, spec.env or spec.envFrom"
         elif conditions_of(cluster).get(ConditionType.BACKED_UP, {}).get("status") == "True":
             continue
         elif _names(archive, of_clone) or _may_choose(archive, spec.get("clone") or {}) or is_namesake:

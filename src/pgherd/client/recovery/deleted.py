@@ -235,7 +235,8 @@ def select(archives: Sequence[DeletedArchive], cluster: str, uid: str) -> Delete
     matching = [one for one in archives if one.selector.startswith(uid)]
     if not matching:
         which = f" with the uid {uid}" if uid else ""
-        raise PgherdError(f"no archive of a deleted cluster {cluster}{which} was found. To list them: {listing}")
+        fix = f"To list them: {listing}" if archives else "To search all namespaces: pgherd backups --deleted -A"
+        raise PgherdError(f"no archive of a deleted cluster {cluster}{which} was found. {fix}")
     choices = ", ".join(one.selector for one in matching)
     if len(matching) > 1:
         raise PgherdError(f"{cluster} has several archives: {choices}. To fix: choose one with --uid, from {listing}")
