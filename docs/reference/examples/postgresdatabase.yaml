@@ -26,7 +26,7 @@ spec:
   # Makes the database a branch: a copy of this entry of the cluster's `spec.templates`, or `empty`. A
   # branch is dropped when its object is deleted or expires. The field cannot be added, changed or
   # removed later.
-  from: "shop"
+  from: "empty"
   # Your own Secret with the password, in this namespace. By default the password is generated.
   passwordFrom:
     # Name of the Secret. It needs no labels, and pgherd never changes it.

@@ -75,7 +75,7 @@ EXAMPLES: Mapping[str, Any] = {
     "spec.masking.receivers": ["preview/acid-preview"],
     "spec.masking.tables": {"public.customers": {"email": "email", "notes": "remove"}, "public.audit_log": "empty"},
     "spec.secretName": "example-db",
-    "spec.from": "shop",
+    "spec.from": "empty",
     "spec.ttl": "48h",
     "spec.templates.schedule": "0 3 * * *",
     "spec.templates.source.database": "shop",
