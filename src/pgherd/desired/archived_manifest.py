@@ -45,6 +45,7 @@ _BY_NAME = ("preparedDatabases", "databaseOptions", "userOptions")
 """Sections whose keys are the names of databases and roles, which may look like fields."""
 _WHOLE_ITEMS = ("sidecars", "initContainers", "init_containers", "additionalServices", "additionalVolumes", "env")
 """Lists whose items would do something else without one of their values."""
+_RULE_DEPTH = len(("spec", "masking", "DATABASE", "tables", "TABLE", "COLUMN"))
 
 Path = tuple[str | int, ...]
 
@@ -114,6 +115,8 @@ def _is_secret(path: Path, value: Any) -> bool:
     if isinstance(value, Mapping):
         if parent == "env" and value.get("value") and not _VARIABLE.fullmatch(value.get("name", "")):
             return True
+        if path[1:2] == ("masking",) and len(path) == _RULE_DEPTH and "sql" in value:
+            return True  # it can have a salt, and a column without a rule stops each copy
         if key == "volumeSource" and not value.keys() <= _VOLUME_SOURCES:
             return True
         return (parent in _WHOLE_ITEMS or key == "livenessProbe") and _has_secret(path, value)

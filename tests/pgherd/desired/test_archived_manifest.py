@@ -49,6 +49,10 @@ def sidecar(**fields: Any) -> dict[str, Any]:
         ({"podAnnotations": {"prometheus.io/path": f"/m?t={SECRET}"}}, 'spec.podAnnotations["prometheus.io/path"]'),
         ({"podAnnotations": {"prometheus.io/param_t": SECRET}}, 'spec.podAnnotations["prometheus.io/param_t"]'),
         (parameters(app__jwt=SECRET), 'spec.postgresql.parameters["app.jwt"]'),
+        (
+            {"masking": {"shop": {"tables": {"people": {"nick": {"sql": f"md5(nick || '{SECRET}')"}}}}}},
+            "spec.masking.shop.tables.people.nick",
+        ),
         ({"databaseOptions": {"shop": {"initSql": [{"sql": SECRET}]}}}, "spec.databaseOptions.shop.initSql"),
         (
             {"additionalVolumes": [{"name": "v", "mountPath": "/v", "volumeSource": {"csi": {"driver": SECRET}}}]},
