@@ -1,7 +1,7 @@
 """Gives each column of a database its rule, or says why a masked copy cannot be made.
 
 Invariant: a column has an expression only by a rule of its own, by that of the column that it references, or as an
-integer or UUID in a key. No other value is ever selected.
+integer or UUID in a key whose name is not personal. No other value is ever selected.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from pgjobs.masking import expressions
+from pgjobs.masking import expressions, names
 from pgjobs.masking.rules import EMPTY, Kind, Rule, Rules
 from pgjobs.masking.tables import DATES, IDENTIFIERS, TEXTS, Catalog, Column, ForeignKey, Table
 
@@ -41,13 +41,19 @@ class Check:
         self._inherit()
         in_keys = {(key.table, column) for key in self.keys for column in key.columns}
         for place, column in self.columns.items():
-            if column.type in IDENTIFIERS and (column.is_primary or place in in_keys):
+            is_surrogate = column.is_primary and not names.is_personal_key(column.name)
+            if column.type in IDENTIFIERS and (is_surrogate or place in in_keys):
                 self.rules.setdefault(place, Rule(Kind.KEEP))
 
     @property
     def missing(self) -> list[Place]:
         """The columns without a rule."""
         return [place for place in self.columns if place not in self.rules]
+
+    def without_heirs(self, places: list[Place]) -> list[Place]:
+        """Omit the columns that will inherit a rule once the column that they reference has one."""
+        heirs = {place for place, target in self.links if target not in self.rules}
+        return [place for place in places if place not in heirs]
 
     def obstacles(self) -> list[str]:
         """Return the reasons why no row may be sent, each with its fix."""
@@ -111,9 +117,10 @@ class Check:
     def _without_rule(self) -> Iterator[str]:
         mistaken = {mistake.names for mistake in self._written.mistakes}
         if missing := [place for place in self.missing if not {place, place[:1]} & mistaken]:
-            names = ", ".join(".".join(place) for place in missing[:NAMED]) + (", …" if missing[NAMED:] else "")
+            missing = self.without_heirs(missing) or missing
+            listed = ", ".join(".".join(place) for place in missing[:NAMED]) + (", …" if missing[NAMED:] else "")
             count = "1 column has" if len(missing) == 1 else f"{len(missing)} columns have"
-            yield f"{count} no rule: {names}. To fix: review and add the draft of pgherd masking"
+            yield f"{count} no rule: {listed}. To fix: review and add the draft of pgherd masking"
 
     def _unknown_names(self) -> Iterator[str]:
         tables = {table.name: table for table in self._catalog.tables}

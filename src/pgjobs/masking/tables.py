@@ -30,9 +30,9 @@ class Column:
     is_generated: bool = False
     is_primary: bool = False
     is_unique: bool = False
-    """True if it is part of a unique index's key."""
+    """True if it is part of a unique index's key, or an input of a generated column that is."""
     is_enumerated: bool = False
-    """True if a check lists its values."""
+    """True if a check or the bounds of the partitions list its values."""
 
 
 @dataclass(frozen=True)

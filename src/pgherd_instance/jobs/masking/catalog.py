@@ -27,6 +27,13 @@ _COLUMNS = r"""
 WITH RECURSIVE listing AS (
   SELECT conrelid, conkey, contypid FROM pg_constraint WHERE contype = 'c' AND oid >= 16384
     AND pg_get_constraintdef(oid) ~ '^CHECK \(+("[^"]+"|\w+)(\)::text)? = ANY \(+ARRAY\[[^]]*\][^ ]*$'
+), partitioning AS (
+  SELECT partrelid, attname FROM pg_partitioned_table
+    JOIN pg_attribute ON (attrelid, attnum) = (partrelid, partattrs[0]) WHERE partstrat = 'l' AND partdefid = 0
+), unique_inputs AS (
+  SELECT refobjid, refobjsubid FROM pg_attrdef d
+    JOIN pg_index ON indrelid = adrelid AND indisunique AND adnum = ANY (indkey[0:indnkeyatts - 1])
+    JOIN pg_depend ON (classid, objid, refclassid, refobjid) = (d.tableoid, d.oid, 'pg_class'::regclass, adrelid)
 ), resolved (oid, base, modifier, is_required, is_enumerated) AS (
   SELECT oid, oid, -1, false, false FROM pg_type WHERE typtype <> 'd' UNION ALL
   SELECT d.oid, base, greatest(typtypmod, modifier), is_required OR typnotnull,
@@ -39,8 +46,9 @@ SELECT coalesce(pg_partition_root(attrelid)::oid, attrelid), attname,
   min(nullif(greatest(atttypmod, modifier), -1) - 4) FILTER (WHERE base IN ('varchar'::regtype, 'bpchar'::regtype)),
   (SELECT enumlabel FROM pg_enum WHERE enumtypid = base ORDER BY enumsortorder LIMIT 1),
   bool_or(attnotnull OR is_required), bool_or(attgenerated <> ''), coalesce(bool_or(is_primary), false),
-  bool_or(is_primary IS NOT NULL),
-  bool_and(is_enumerated OR (attrelid, ARRAY[attnum]) IN (SELECT conrelid, conkey FROM listing))
+  bool_or(is_primary IS NOT NULL OR (attrelid, attnum) IN (TABLE unique_inputs)),
+  bool_and(is_enumerated OR (attrelid, ARRAY[attnum]) IN (SELECT conrelid, conkey FROM listing)
+    OR (coalesce(pg_partition_root(attrelid)::oid, attrelid), attname) IN (TABLE partitioning))
 FROM pg_attribute JOIN resolved r ON r.oid = atttypid JOIN pg_type t ON t.oid = base, LATERAL (
   SELECT bool_or(indisprimary) AS is_primary FROM pg_index WHERE indrelid = attrelid AND indisunique
     AND (attnum = ANY (indkey[0:indnkeyatts - 1]) OR strpos(indexprs::text, format(':varattno %%s ', attnum)) > 0)) i

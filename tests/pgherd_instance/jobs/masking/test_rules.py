@@ -209,3 +209,39 @@ def test_the_draft_completes_the_rules_and_keeps_no_free_text(pair):
     draft["public.users"]["note"] = "keep"
     complete = pair.survey(draft)
     assert (complete.obstacles, complete.draft) == ((), {})
+
+
+def test_a_key_with_a_personal_name_is_not_copied_without_a_rule(pair):
+    pair.source.ask("""
+        CREATE TABLE people (ssn bigint PRIMARY KEY);
+        CREATE TABLE claims (tax_id int PRIMARY KEY, ssn bigint REFERENCES people);
+        CREATE TABLE lines ("phoneNumber" bigint PRIMARY KEY);
+        CREATE TABLE phones (phone_id int PRIMARY KEY);
+        CREATE TABLE sessions (token uuid PRIMARY KEY)""")
+    survey = pair.survey({})
+    named = "public.claims.tax_id, public.lines.phoneNumber, public.people.ssn, public.sessions.token."
+    assert [one.startswith(f"4 columns have no rule: {named}") for one in survey.obstacles] == [True]
+    assert survey.draft["public.sessions"] == {"token": {"sql": "gen_random_uuid()"}}
+    kept = {table: dict.fromkeys(columns, "keep") for table, columns in survey.draft.items()}
+    assert pair.survey(kept).obstacles == ()
+
+
+def test_the_draft_suits_partitions_and_unique_generated_columns(pair):
+    pair.source.ask("""
+        CREATE TABLE listed (country text) PARTITION BY LIST (country);
+        CREATE TABLE listed_de PARTITION OF listed FOR VALUES IN ('de');
+        CREATE TABLE open (country text) PARTITION BY LIST (country);
+        CREATE TABLE open_rest PARTITION OF open DEFAULT;
+        CREATE TABLE users (first_name text, last_name text, slug text GENERATED ALWAYS AS (last_name) STORED UNIQUE);
+        CREATE TABLE posts (slug text PRIMARY KEY, parent text REFERENCES posts);
+        INSERT INTO listed VALUES ('de');
+        INSERT INTO users SELECT 'Ann', n FROM generate_series(1, 100) n""")
+    survey = pair.survey({})
+    assert survey.draft == {
+        "public.listed": {"country": "keep"},
+        "public.open": {"country": "hash"},
+        "public.posts": {"slug": "hash"},
+        "public.users": {"first_name": "name", "last_name": "hash"},
+    }
+    assert survey.obstacles[0].startswith("5 columns have no rule")
+    assert pair.refresh(survey.draft).rows == 101
