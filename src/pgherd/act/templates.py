@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 import msgspec
-from psycopg import sql
+from psycopg import errors, sql
 
 from pgherd.act.sql import run_sql_step
 from pgherd.act.tenants import drop_with_role
@@ -142,9 +142,11 @@ class TemplateActor:
             await execute_together(conn, changes)
 
     async def drop(self, name: str) -> None:
+        """A branch can take a spare at any time. The role and the database then have its name, and stay."""
         async with connect(self.address, writable=True) as conn:
             await fetch(conn, _END_WORK, name, name)
-            await drop_with_role(conn, name, name)
+            with suppress(errors.UndefinedObject):
+                await drop_with_role(conn, name, name)
 
     async def _offered(self, conn: Connection, survey: Survey, room: int) -> dict[str, bool]:
         """Return the extensions that may be created, and whether each is trusted. Raises JobError for obstacles."""

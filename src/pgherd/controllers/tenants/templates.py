@@ -126,7 +126,13 @@ class TemplateRounds:
         storage = dataclasses.replace(host.storage, full_because=memory.full_because, orphans=orphans)
         now, demand = datetime.now(UTC), self.demand.get(key, {})
         return TemplateFacts(
-            ownership=ownership, storage=storage, sources=sources, now=now, filled=filled, demand=demand
+            ownership=ownership,
+            storage=storage,
+            sources=sources,
+            now=now,
+            primary=host.primary,
+            filled=filled,
+            demand=demand,
         )
 
     async def _take(

@@ -62,6 +62,8 @@ class TemplateRecord:
     """Digest of the source's rules."""
     request: str = ""
     """Value of the annotation that requests a refresh."""
+    primary: str = ""
+    """The receiver's pod to which the rows are sent."""
     search_path: tuple[str, ...] = ()
     size: int = 0
 

@@ -44,6 +44,8 @@ class TemplateFacts:
     storage: Storage
     sources: Mapping[SourceDatabase, SourceFacts]
     now: datetime
+    primary: str = ""
+    """The name of the receiver's primary pod."""
     filled: frozenset[str] = frozenset()
     """The databases in which a job has recorded its success. They are read after the reports."""
     demand: Mapping[str, int] = field(default_factory=dict)

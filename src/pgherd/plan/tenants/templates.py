@@ -43,6 +43,7 @@ OVERDUE = timedelta(hours=1)
 """A refresh that has waited this long for its source is a problem."""
 NO_ROOM = f"would fill the volume beyond {FULLEST:.0%}. To fix: raise spec.volume.size, or delete branches"
 INTERRUPTED = "the refresh was interrupted: the source's pod no longer reports on it"
+NEW_PRIMARY = "the refresh was interrupted: the receiver has another primary"
 
 
 def template_names(offer: Offer, ownership: Ownership) -> list[str]:
@@ -63,7 +64,13 @@ def plan_template(
 
 
 def after_failure(entry: ListedTemplate, problem: str, now: datetime) -> ListedTemplate:
-    """Return the entry with one more failed refresh."""
+    """Return the entry with one more failed refresh.
+
+    A switchover or failover is no problem, and the refresh is repeated at once. That holds only for the first failure,
+    because the refresh itself may be what ends each primary.
+    """
+    if problem == NEW_PRIMARY and not entry.failures:
+        return replace(entry, failures=1, refreshing="")
     wait = min(FIRST_RETRY * 2 ** min(entry.failures, 10), LAST_RETRY)
     return replace(entry, problem=problem, failures=entry.failures + 1, retry_at=format_time(now + wait), refreshing="")
 
@@ -119,7 +126,12 @@ class _Template:
         if self._due and may_begin and not (self._refresh or self._refusal or entry.waits_for):
             request, rules = self.offer.refresh_request, self._source.rules
             record = TemplateRecord(
-                template=desired.name, source=desired.source, began=facts.now, rules=rules, request=request
+                template=desired.name,
+                source=desired.source,
+                began=facts.now,
+                rules=rules,
+                request=request,
+                primary=facts.primary,
             )
             yield BeginRefresh(record, room(facts))
         if self._serving and len(self._spares) < wanted and not entry.copy_problem:
@@ -131,7 +143,7 @@ class _Template:
         facts, record, last = self.facts, self._record, self.last
         inputs = (self._source.rules, self.desired.source, self.offer.refresh_request, self.offer.consent.extensions)
         attempt = hashlib.sha256(repr(inputs).encode()).hexdigest()[:12] if self._source.rules else last.attempt
-        is_failing = self._due and attempt == last.attempt and last.failures
+        is_failing = self._due and attempt == last.attempt and last.failures and not self._refusal
         failed = last if is_failing else ListedTemplate(name=last.name)
         waits_for = self._wait if self._due and not (self._refresh or self._refusal) else ""
         is_overdue = record is not None and self._due is not None and facts.now - self._due > OVERDUE
@@ -161,6 +173,8 @@ class _Template:
         report = next((one for one in self._source.reports if one.id == name), None)
         if name in self.facts.filled:
             yield FinishRefresh(name, record)
+        elif record.primary not in ("", self.facts.primary):
+            yield AbandonRefresh(name, record, NEW_PRIMARY)
         elif report is None or not _is_alive(report, self.facts.now):
             has_cause = report is not None and report.phase in (Phase.FAILED, Phase.CANCELLED)
             yield AbandonRefresh(name, record, (report and has_cause and report.message) or INTERRUPTED)

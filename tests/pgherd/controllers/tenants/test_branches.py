@@ -14,6 +14,7 @@ import psycopg
 import pytest
 from psycopg import sql
 
+from pgherd.act.templates import TemplateActor
 from pgherd.api.crd import postgres_database_crd
 from pgherd.api.manifest.masking import DatabaseMasking
 from pgherd.controllers.tenants.sources import Source
@@ -206,6 +207,16 @@ async def test_a_refresh_changes_no_branch_and_a_lost_one_is_copied_again(shared
     del shared.spec["templates"]
     await shared.settle()
     assert (names(shared), listed(shared), shared.answer(JOB)) == (["wiki_pr-1", "wiki_pr-2"], None, "Available")
+
+
+async def test_the_drop_of_a_spare_that_a_branch_has_just_taken_does_nothing(shared: SharedCluster) -> None:
+    fill(shared)
+    await shared.settle()
+    [spare] = shared.column("SELECT datname FROM pg_database WHERE datname ~ '^pgherd_spare_'")
+    await serve(shared, JOB, **SHOP)
+    reader, host = shared.rounds.reader, shared.rounds.templates.hosts[KEY]
+    await TemplateActor(reader.kube, reader.caches, host.offer, host.address).drop(spare)
+    assert shared.run(JOB, "SELECT email FROM customers") == "first"
 
 
 async def test_only_the_source_s_own_manifest_takes_the_branches_away(shared: SharedCluster) -> None:

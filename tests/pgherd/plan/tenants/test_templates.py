@@ -21,7 +21,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.objects.templates import ListedTemplate
 from pgherd.facts.objects.tenants import Answer, DatabaseRequest
 from pgherd.plan.tenants.steps import AbandonRefresh
-from pgherd.plan.tenants.templates import INTERRUPTED, after_failure, plan_template
+from pgherd.plan.tenants.templates import INTERRUPTED, NEW_PRIMARY, after_failure, plan_template
 from pgherd.plan.tenants.warnings import tenant_warnings
 from pgherd.server.cluster_metrics import cluster_families
 from pgherd.server.cluster_readings import Reading
@@ -137,6 +137,25 @@ def test_retries_double_from_a_minute_to_six_hours_and_a_fix_is_tried_at_once() 
     ):
         first, fixed = planned(stock, last=entry, **fix)
         assert (first.describe(), fixed.problem, fixed.failures) == (BEGIN, "", 0)
+
+
+def test_a_refresh_that_a_switchover_interrupts_is_repeated_at_once_but_only_once() -> None:
+    stock = {"t1": OLD, "s1": SPARE}
+    begun = planned(stock, primary="pod-0")[0].record
+    assert step({**stock, "t2": begun}, reporting(Phase.COPY), primary="pod-0") == ""
+    assert step({**stock, "t2": begun}, primary="pod-1", filled={"t2"}) == "finish the refresh in t2"
+    first, entry = planned({**stock, "t2": begun}, reporting(Phase.FAILED, message="refused"), primary="pod-1")
+    assert first == AbandonRefresh("t2", begun, NEW_PRIMARY)
+    again, entry = planned(stock, last=after_failure(entry, NEW_PRIMARY, NOW))
+    assert (again.describe(), entry.problem) == (BEGIN, "")
+    third, entry = planned(stock, last=after_failure(entry, NEW_PRIMARY, NOW))
+    assert (third, entry.problem) == (None, NEW_PRIMARY)
+
+
+def test_a_refusal_promises_no_next_attempt() -> None:
+    failed = after_failure(planned({})[1], "the cause", NOW)
+    refused = planned({}, WITHDRAWN, last=failed)[1]
+    assert (refused.retry_at, step({}, last=refused)) == ("", BEGIN)
 
 
 def test_a_source_runs_one_refresh_at_a_time() -> None:
