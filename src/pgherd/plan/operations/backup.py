@@ -39,6 +39,8 @@ def back_up(cluster: Cluster, operation: PostgresOperation) -> Progress:
     patroni = cluster.observed.patroni
     if cluster.run_state is RunState.STOPPED and operation.is_running:
         return failed("the cluster was stopped before the backup ended")
+    if cluster.observed.is_temporary_clone:
+        return failed("a temporary clone has no archive. To fix: save a database with pgherd dump")
     if not isinstance(patroni, PatroniCluster):
         return pending("Patroni is unreachable")
     archive = archive_of(patroni.members)

@@ -13,7 +13,7 @@ from pgherd.plan.operations.operations import PLANNERS
 from pgherd.plan.operations.run_once import KEPT
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.steps import PatchObject, Switchover
-from pgjobs.keys import WALG_BACKUP
+from pgjobs.keys import CLONE_UNTIL, WALG_BACKUP
 from tests.pgherd.plan.operation_lines import running, told, write
 from tests.pgherd.plan.upgrades import WAS
 from tests.pgherd.plan.worlds import CRASHING, LEADER, PREVIOUS, REPLICA, lines, plan
@@ -382,3 +382,10 @@ def test_an_image_that_would_let_the_backup_expire_takes_none() -> None:
     assert f"the image of {ZERO}, {ONE} cannot keep a backup" in line
     (line,) = told(archiving(), operation("Backup", keep="yes"))
     assert 'write "true" or "false"' in line
+
+
+def test_a_temporary_clone_is_not_told_to_configure_an_archive() -> None:
+    made = plan([LEADER], extra=[operation("Backup")], metadata={"annotations": {CLONE_UNTIL: "2999-01-01T00:00:00Z"}})
+    (written,) = lines(made, "operations")
+    assert "Failed" in written
+    assert "a temporary clone has no archive" in written
