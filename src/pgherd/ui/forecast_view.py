@@ -11,7 +11,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.verdicts import Outcome, Scope, Verdicts
 from pgherd.forecast.forecast import ForecastStep
 from pgherd.plan.leadership.election import GrantLead
-from pgherd.plan.operations.steps import Failover, ForOperation
+from pgherd.plan.operations.steps import Failover, ForOperation, StartRestore, StartUpgrade
 from pgherd.plan.steps import Impact, Step, Switchover
 
 SHORTEST = 0.8
@@ -83,7 +83,10 @@ def lanes(steps: Sequence[ForecastStep], members: Sequence[str], leader: str) ->
     leads, led_from, at = leader, 0.0, 0.0
     for item in steps:
         start, at = at, at + item.seconds
-        place, width = _place(start, total), max(SHORTEST, _place(item.seconds, total))
+        step = item.step.step if isinstance(item.step, ForOperation) else item.step
+        if isinstance(step, StartRestore | StartUpgrade):  # the current data serves until the new data is ready
+            start = max(start, at - item.paused)
+        place, width = _place(start, total), max(SHORTEST, _place(at - start, total))
         subject = item.step.subject.removeprefix("Pod/")
         if item.step.impact.pauses_writes:
             paused = max(SHORTEST, _place(item.paused, total))
@@ -91,7 +94,7 @@ def lanes(steps: Sequence[ForecastStep], members: Sequence[str], leader: str) ->
         if item.step.impact.ends_writes:
             rest = max(SHORTEST, _place(total - start, total))
             pauses.append(Bar(min(place, 100 - rest), rest, "pause", "writes stop"))
-        if new_leader := _new_leader(item.step):
+        if new_leader := _new_leader(step):
             bars.setdefault(leads, []).append(
                 Bar(_place(led_from, total), place - _place(led_from, total), "primary", "primary")
             )
@@ -106,7 +109,7 @@ def lanes(steps: Sequence[ForecastStep], members: Sequence[str], leader: str) ->
 
 def _new_leader(step: Step) -> str:
     """Return the member that the step promotes; empty if the leader stays."""
-    match step.step if isinstance(step, ForOperation) else step:
+    match step:
         case Switchover(candidate=member) | Failover(member=member) | GrantLead(member=member):
             return member
     return ""

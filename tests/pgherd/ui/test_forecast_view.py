@@ -21,3 +21,12 @@ def test_the_primary_changes_with_a_promotion(action: str, first: One, primaries
     drawn = lanes(forecast(cluster.observed, cluster.config, NOW).steps, [ZERO, ONE], ZERO)
     assert drawn is not None
     assert [lane.name for lane in drawn.lanes if any(bar.kind == "primary" for bar in lane.bars)] == primaries
+
+
+def test_writes_pause_at_the_end_of_a_restore() -> None:
+    cluster = make_cluster([LEADER, REPLICA], extra=[operation("Restore", at="2026-03-02T10:00:00+00:00")])
+    drawn = lanes(forecast(cluster.observed, cluster.config, NOW).steps, [ZERO, ONE], ZERO)
+    assert drawn is not None
+    (pause,) = drawn.lanes[-1].bars
+    assert pause.x > 50
+    assert [bar.x for bar in drawn.lanes[0].bars if bar.kind == "away"] == [pause.x]
