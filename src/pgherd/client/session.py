@@ -13,6 +13,8 @@ if TYPE_CHECKING:
     from pgherd.kube.light_client import LightClient
     from pgherd.kube.reader import Reader
 
+CLI = "pgherd-cli"
+
 
 @dataclass(frozen=True)
 class Unread:
@@ -63,7 +65,8 @@ class LightSession(ReadingSession):
 
 @dataclass(frozen=True)
 class Session(LightSession):
-    """A session with all verbs."""
+    """A session with all verbs. ``manager`` is the field manager of its edits, which the history names."""
 
     kube: Kube
     operator: Session | None = None
+    manager: str = field(default=CLI, kw_only=True)

@@ -147,6 +147,7 @@ class Kube(LightClient):
         subresource: str = "",
         version: str = "",
         urgent: bool = False,
+        manager: str = fingerprint.MANAGER,
     ) -> T:
         """Patch fields that we do not apply. A dict is a merge patch, a list is a JSON patch.
 
@@ -159,7 +160,7 @@ class Kube(LightClient):
             "PATCH",
             f"{ref.path}/{subresource}" if subresource else ref.path,
             f"patch {subresource or 'fields'} of {ref}",
-            {"fieldManager": fingerprint.MANAGER},
+            {"fieldManager": manager},
             decoding.plain(body),
             kind,
             urgent=urgent,

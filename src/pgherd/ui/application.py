@@ -234,5 +234,5 @@ async def _defect(console: Console, request: Request, error: Exception) -> Respo
 def _error_page(console: Console, request: Request, sentence: str, status: int) -> Response:
     if (admission := getattr(request.state, "admission", None)) is None:  # a static file
         return PlainTextResponse(sentence, status)
-    page = Page("failure.html", {"error": sentence, "faults": ()}, status=status)
+    page = Page("failure.html", {"error": sentence, "faults": (), "is_refused": False}, status=status)
     return _response(PageRequest(console, request, admission.person), page)

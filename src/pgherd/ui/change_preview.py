@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import Any
 
+from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.quantity import parse
 from pgherd.client.manifests.apply import as_written
 from pgherd.client.manifests.line_numbers import documents
@@ -73,7 +74,7 @@ def saved_part(manifest: Mapping[str, Any]) -> dict[str, Any]:
     return {"metadata": {key: metadata.get(key) or {} for key in MAPS}, "spec": manifest.get("spec") or {}}
 
 
-def read(text: str, namespace: str, name: str) -> Draft:
+def read(text: str, namespace: str, name: str, config: OperatorConfiguration | None = None) -> Draft:
     """Check it as ``pgherd validate`` does; it has to be the manifest of that cluster (any when ``name`` is empty)."""
     try:
         manifests = documents(text, "the manifest")
@@ -85,7 +86,7 @@ def read(text: str, namespace: str, name: str) -> Draft:
     document = manifests[0]
     if faults := tuple(_shape_faults(document.content, namespace, name)):
         return Draft(text, None, tuple(Message(document.line(fault.path), str(fault), stops=True) for fault in faults))
-    result = validate_object(document, created=bool(name))
+    result = validate_object(document, config, created=bool(name))
     messages = []
     for fault in (*result.faults, *result.skipped, *result.warnings):
         corrected = with_spelling(text, fault.path, fault.intended_key) if fault.intended_key else ""

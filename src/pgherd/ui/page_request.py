@@ -16,6 +16,7 @@ from urllib.parse import unquote
 
 from starlette.requests import Request
 
+from pgherd.client.manifests.field_owners import CONSOLE_EDIT
 from pgherd.client.operations import requests
 from pgherd.client.recovery.archive import ArchiveContent, archive_content
 from pgherd.client.recovery.archive_copy import copy_or_error
@@ -113,7 +114,7 @@ class PageRequest:
 
     def session_in(self, namespace: str) -> Session:
         """Return a session for ``namespace``."""
-        return Session(self.kube, namespace, self.console.operator, unread=self.unread)
+        return Session(self.kube, namespace, self.console.operator, unread=self.unread, manager=CONSOLE_EDIT)
 
     @property
     def key(self) -> Key:
@@ -218,4 +219,6 @@ def failure(error: PgherdError) -> Page:
     faults = error.faults if isinstance(error, ManifestError) else ()
     status = next((status for kind, status in STATUSES if isinstance(error, kind)), 502)
     error = with_fix(error) if isinstance(error, Forbidden) else error
-    return Page("failure.html", {"error": error, "faults": faults}, status=status)
+    return Page(
+        "failure.html", {"error": error, "faults": faults, "is_refused": status in (403, 409, 422)}, status=status
+    )

@@ -11,7 +11,7 @@ import httpx2
 import pytest
 import yaml
 
-from pgherd.kube.resources import POSTGRESQLS
+from pgherd.kube.resources import OPERATOR_CONFIGURATIONS, POSTGRESQLS
 from pgherd.ui.access import Access
 from pgherd.ui.application import application
 from pgherd.ui.change_preview import editable
@@ -126,3 +126,18 @@ async def test_a_field_without_a_place_in_the_text_stops_the_plan(browser: httpx
 @pytest.mark.parametrize("place", ["default/%0a", "default/%3F", "a%00/b"])
 async def test_an_impossible_name_has_no_page(browser: httpx2.AsyncClient, place: str) -> None:
     assert (await browser.get(f"/clusters/{place}/configuration")).status_code == 404
+
+
+async def test_warnings_follow_the_configuration_of_the_operator(server: Server, browser: httpx2.AsyncClient) -> None:
+    clone = {"cluster": "acid-shop", "timestamp": "2026-03-02T10:00:00+00:00"}
+    text = yaml.safe_dump({**MANIFEST, "metadata": {"name": "acid-copy"}, "spec": {**MANIFEST["spec"], "clone": clone}})
+    form, warning = {"manifest": text, "back": ""}, "no WAL archive is configured"
+    assert warning in (await browser.post("/new", data=form)).text
+    settings = {
+        "metadata": {"name": "settings", "namespace": "default"},
+        "configuration": {"aws_or_gcp": {"wal_s3_bucket": "backups"}},
+    }
+    await server.kube.create(OPERATOR_CONFIGURATIONS.whole(), settings)
+    answer = await browser.post("/new", data=form)
+    assert answer.status_code == 200
+    assert warning not in answer.text

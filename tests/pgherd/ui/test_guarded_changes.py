@@ -6,6 +6,8 @@ import httpx2
 import pytest
 import yaml
 
+from pgherd.client.manifests.apply import MANAGER
+from pgherd.client.manifests.field_owners import Owners, dotted
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.ui.access import Access
 from pgherd.ui.application import application
@@ -66,3 +68,28 @@ async def test_the_plan_has_the_change_for_git(server: Server, browser: httpx2.A
     answer = await browser.post(f"{PAGE}/plan", data={"manifest": edited, "begun": yaml.safe_dump(MANIFEST)})
     assert "Argo CD (argocd-controller) will undo this change" in answer.text
     assert "<pre>  spec:\n    numberOfInstances: 1</pre>" in answer.text
+
+
+async def test_the_console_is_the_author_of_its_edits(server: Server, browser: httpx2.AsyncClient) -> None:
+    await server.kube.create(POSTGRESQLS, MANIFEST, manager="kubectl-create")
+    edited = yaml.safe_dump({**MANIFEST, "spec": {**MANIFEST["spec"], "numberOfInstances": 1}})
+    for path in ("hibernate", "access/role?role=reader", "wake", "plan"):
+        seen = "{uid}/{generation}".format(**(await server.kube.get(CLUSTER))["metadata"])
+        form = {"seen": seen, "apply": seen, "manifest": edited, "begun": yaml.safe_dump(MANIFEST)}
+        assert (await browser.post(f"{PAGE}/{path}", data=form)).status_code == 303
+        owners = Owners.of(await server.kube.get(CLUSTER), MANAGER)
+        assert {entry["manager"] for entry in owners.entries} == {"kubectl-create", "pgherd-console-edit"}
+    assert {"spec.users.reader", "spec.numberOfInstances"} <= set(map(dotted, owners.single_edits()))
+    stale = await browser.post(f"{PAGE}/hibernate", data=form)
+    assert "<h1>The request was refused</h1>" in stale.text
+
+
+async def test_a_role_that_cannot_be_created_is_refused(server: Server, browser: httpx2.AsyncClient) -> None:
+    await server.kube.create(POSTGRESQLS, MANIFEST)
+    present = await server.kube.get(CLUSTER)
+    form = {"seen": "{uid}/{generation}".format(**present["metadata"])}
+    for role in ("admin", "postgres", "pg_reader", "public"):
+        answer = await browser.post(f"{PAGE}/access/role?role={role}", data=form)
+        assert "This cannot be done" in answer.text
+        assert "choose another" in answer.text
+    assert await server.kube.get(CLUSTER) == present

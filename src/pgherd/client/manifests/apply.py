@@ -8,6 +8,7 @@ from typing import Any
 
 from pgherd.client.manifests.field_owners import ANNOTATION, Owners, Path, dotted, without
 from pgherd.client.manifests.nulls import without_nulls
+from pgherd.client.session import CLI
 from pgherd.errors import Conflict, Invalid, KubernetesError, NotFound, PgherdError
 from pgherd.facts.objects.differences import SERVERS_OWN, compare
 from pgherd.facts.redaction import LAST_APPLIED
@@ -17,7 +18,7 @@ from pgherd.kube.client import NO_VERSION, Kube
 from pgherd.kube.resources import Ref, resource_of
 from pgjobs.keys import CHECK_RESULT, REFUSALS, ROLLOUT_SLOT, SOURCE_HIBERNATED_AT
 
-MANAGER = "pgherd-cli"
+MANAGER = CLI
 CHANGED_MEANWHILE = "changed meanwhile. Run the command again to preview the current state"
 ANNOTATIONS_LIMIT = 256 * 1024
 """Kubernetes' limit on the total size of an object's annotations, in bytes."""
@@ -184,7 +185,9 @@ def without_emptied(manifest: Mapping[str, Any], current: Mapping[str, Any]) -> 
     return result
 
 
-async def change(kube: Kube, ref: Ref[Any], patch: Mapping[str, Any], seen: Mapping[str, Any]) -> None:
+async def change(
+    kube: Kube, ref: Ref[Any], patch: Mapping[str, Any], seen: Mapping[str, Any], manager: str = MANAGER
+) -> None:
     """Apply a merge patch, provided that the manifest is still as it was ``seen``.
 
     Raises PgherdError if it has changed since, or if the server rejects the patch.
@@ -192,7 +195,7 @@ async def change(kube: Kube, ref: Ref[Any], patch: Mapping[str, Any], seen: Mapp
     version = seen["metadata"]["resourceVersion"]
     while True:
         body = {**patch, "metadata": {**patch.get("metadata", {}), "resourceVersion": version}}
-        parameters = {"fieldManager": MANAGER}
+        parameters = {"fieldManager": manager}
         call = Call("PATCH", ref.path, f"change {ref}", parameters, body, "application/merge-patch+json")
         try:
             await kube.connection.fetch(call)

@@ -52,15 +52,16 @@ class ManifestEdit:
     async def send_once(self) -> Object:
         """Patch the version that was seen, and return the result. Raises Conflict if there is a later one."""
         ref = POSTGRESQLS.whole().at(self.session.namespace, self.name)
-        return await self.session.kube.patch(ref, self.patch, version=self.seen["metadata"]["resourceVersion"])
+        version = self.seen["metadata"]["resourceVersion"]
+        return await self.session.kube.patch(ref, self.patch, version=version, manager=self.session.manager)
 
     async def send(self, *, as_seen: bool = False) -> None:
         """Patch the manifest. With ``as_seen``, raises PgherdError if it has changed since it was seen."""
         ref = POSTGRESQLS.at(self.session.namespace, self.name)
         if as_seen:
-            await change(self.session.kube, ref, self.patch, self.seen)
+            await change(self.session.kube, ref, self.patch, self.seen, self.session.manager)
         else:
-            await self.session.kube.patch(ref, self.patch)
+            await self.session.kube.patch(ref, self.patch, manager=self.session.manager)
 
     async def require(self) -> None:
         """Raise PgherdError if the edit was taken back. Call it after :meth:`send`, while waiting for the effect."""

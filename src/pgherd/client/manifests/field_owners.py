@@ -24,7 +24,9 @@ Path = tuple[str, ...]
 """Elements as ``fieldsV1`` writes them: ``f:name``, ``k:{"name":"x"}``, ``v:"x"``."""
 
 CONSOLE = "pgherd-console"
-"""Manager of clusters created in the console. Later edits there use the operator's manager name."""
+"""Manager of clusters created in the console."""
+CONSOLE_EDIT = "pgherd-console-edit"
+"""Manager of later edits there. They were never in a file, so an apply must not take them over."""
 BY_HAND = frozenset(
     {
         CONSOLE,

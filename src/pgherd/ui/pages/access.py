@@ -104,10 +104,16 @@ async def add_role(request: PageRequest) -> Page:
     resource, fields = await find(request.session, name), {"users": {role: list[str]()}}
     config = await readable(request.session, controller_id(resource), name)
     known, new = (
-        validate_object(Document(one, {}), config, created=True).faults
+        (*result.faults, *result.skipped, *result.warnings)
         for one in (resource, merged(resource, {"spec": fields}))
+        for result in [validate_object(Document(one, {}), config, created=True)]
     )
-    refusal = next((str(fault) for fault in new if fault not in known), "")
+    reserved = (
+        "PostgreSQL reserves this name; choose another one"
+        if role.startswith("pg_") or role in ("public", "none")
+        else ""
+    )
+    refusal = next((str(fault) for fault in new if fault not in known), reserved)
     proposal = Proposal(
         f"access/role?{request.http.url.query}",
         "Add the role",

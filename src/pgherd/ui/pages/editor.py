@@ -18,9 +18,9 @@ from pgherd.client.manifests.field_owners import CONSOLE
 from pgherd.client.manifests.new_manifest import Choices, new_manifest
 from pgherd.client.manifests.nulls import without_nulls
 from pgherd.client.manifests.yaml_text import dump
-from pgherd.client.objects import Object, conditions_of
+from pgherd.client.objects import Object, conditions_of, controller_id
 from pgherd.client.operations.windows import open_window_annotation
-from pgherd.client.settings import of_cluster
+from pgherd.client.settings import of_cluster, readable
 from pgherd.client.views.overview import find
 from pgherd.client.views.preview import ClusterPreview, Scenario, preview_cluster
 from pgherd.errors import AlreadyExists, Conflict, Invalid, ManifestError, NotFound, PgherdError
@@ -46,7 +46,7 @@ async def edit(request: PageRequest) -> Page:
 async def plan(request: PageRequest) -> Page:
     """Show the plan for an edited manifest. With ``apply``, apply it unless the stored manifest has changed."""
     form = await request.http.form()
-    draft = _draft(form, request.key)
+    draft = await _draft(request, form, request.key)
     if not draft.usable or "back" in form:
         return await editor(request, request.key, draft, 200 if draft.usable else 422)
     for _ in range(5):
@@ -119,7 +119,7 @@ async def new(request: PageRequest) -> Page:
 async def create(request: PageRequest) -> Page:
     """Show the plan for a new cluster. With ``apply``, create it."""
     form = await request.http.form()
-    draft = _draft(form, None)
+    draft = await _draft(request, form, None)
     if not draft.usable or "back" in form:
         return await editor(request, None, draft, 200 if draft.usable else 422)
     key, manifest = _placed(request, draft)
@@ -147,7 +147,7 @@ async def creation(
     request: PageRequest, key: Key, manifest: Mapping[str, Any], draft: Draft, notes: tuple[str, ...] = ()
 ) -> Page:
     """The plan of a cluster that does not exist yet. ``notes`` say more about its first data."""
-    if not (checked := read(draft.text, "", "")).usable:
+    if not (checked := await _read(request, draft.text, None)).usable:
         return await editor(request, None, checked, 422)
     if isinstance(ahead := await _preview_new(request, key, manifest, draft), Draft):
         return await editor(request, None, ahead, 422)
@@ -175,7 +175,7 @@ async def _preview_new(
 async def check(request: PageRequest) -> dict[str, Any]:
     """Validate while the user types. Returns the updated text, its errors and warnings, and the client impact."""
     key = request.key if "name" in request.http.path_params else None
-    draft, sentence = _draft(await request.http.form(), key), ""
+    draft, sentence = await _draft(request, await request.http.form(), key), ""
     if draft.usable:
         draft, sentence = await (_check_edit if key else _check_new)(request, draft)
     groups = groups_of(draft.text, new=key is None, unwritten=draft.unwritten)
@@ -209,11 +209,22 @@ def _rebased(draft: Draft, resource: Object) -> Rebased:
     return rebase(saved_part(begun), saved_part(draft.manifest or {}), saved_part(resource))
 
 
-def _draft(form: Mapping[str, Any], key: Key | None) -> Draft:
-    """Parse the submitted form. If a field cannot be written into the text, the draft keeps it for the next time."""
+async def _read(request: PageRequest, text: str, key: Key | None) -> Draft:
+    """Validate with the operator's configuration, which decides the image, the archive and the reserved roles."""
     namespace, name = key or ("", "")
+    if (draft := read(text, namespace, name)).manifest is not None:
+        with suppress(PgherdError):  # the preview names the cause
+            session = request.session_in(
+                namespace or draft.manifest["metadata"].get("namespace") or request.kube.namespace
+            )
+            return read(text, namespace, name, await readable(session, controller_id(draft.manifest), name))
+    return draft
+
+
+async def _draft(request: PageRequest, form: Mapping[str, Any], key: Key | None) -> Draft:
+    """Parse the submitted form. If a field cannot be written into the text, the draft keeps it for the next time."""
     text, begun = (str(form.get(field, "")).replace("\r\n", "\n") for field in ("manifest", "begun"))
-    draft = read(text, namespace, name)
+    draft = await _read(request, text, key)
     if not draft.is_yaml:
         return replace(draft, begun=begun, unwritten=form)
     try:
@@ -221,7 +232,7 @@ def _draft(form: Mapping[str, Any], key: Key | None) -> Draft:
     except ManifestError as error:
         draft = draft.with_message(error.faults[0].path, str(error.faults[0]))
         return replace(draft, begun=begun, unwritten=form)
-    return replace(draft if written == text else read(written, namespace, name), begun=begun)
+    return replace(draft if written == text else await _read(request, written, key), begun=begun)
 
 
 async def editor(request: PageRequest, key: Key | None, draft: Draft, status: int = 200, notice: str = "") -> Page:

@@ -91,7 +91,7 @@ async def operation(request: PageRequest) -> Page:
     proposal = Proposal(
         word,
         kind.button,
-        f"{kind.description} {kind.consequence}".strip(),
+        kind.consequence or kind.description,
         ["pgherd", word, name, *words],
         offer=_offer(action),
         sent={argument: value} if value else {},

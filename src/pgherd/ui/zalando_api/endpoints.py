@@ -14,7 +14,7 @@ from typing import Any
 
 from starlette.responses import JSONResponse, Response
 
-from pgherd.client.manifests.field_owners import CONSOLE
+from pgherd.client.manifests.field_owners import CONSOLE, CONSOLE_EDIT
 from pgherd.client.objects import Object
 from pgherd.client.session import Session
 from pgherd.client.settings import of_cluster
@@ -88,7 +88,7 @@ async def update(request: PageRequest) -> Any:
     resource = await _whole(request, POSTGRESQLS)
     patch = {"spec": patch_of(requested, resource["spec"])}
     version = resource["metadata"]["resourceVersion"]
-    return await request.kube.patch(POSTGRESQLS.whole().at(*request.key), patch, version=version)
+    return await request.kube.patch(POSTGRESQLS.whole().at(*request.key), patch, version=version, manager=CONSOLE_EDIT)
 
 
 async def delete(request: PageRequest) -> None:
