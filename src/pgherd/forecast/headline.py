@@ -18,6 +18,7 @@ from pgherd.plan.operations.steps import (
     Failover,
     ForOperation,
     NameData,
+    RebuildMember,
     StartRestore,
     StartUpgrade,
 )
@@ -119,6 +120,8 @@ def _effect_on_data(step: Step) -> str:
             return "The cluster loses all writes after the target time."
         case NameData():
             return "The cluster returns to other data, and loses the writes that this data lacks."
+        case RebuildMember():
+            return f"The data of {step.member} is deleted, and copied again."
         case Failover():
             return f"Rows that {step.member} lacks are lost."
         case StartUpgrade(only_check=False, is_logical=False):

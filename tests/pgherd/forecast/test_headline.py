@@ -54,6 +54,11 @@ CASES: dict[str, tuple[list[One], dict[str, Any], str]] = {
         "Nothing is deleted. Held back: PostgreSQL 17 → 18. Once that runs, writes pause for about 15 s.",
     ),
     "a confirmation": ([LEADER, KEEPER], {"extra": [operation("Confirm")]}, f"{NO_PAUSE} Previous data is deleted."),
+    "a rebuild": (
+        PAIR,
+        {"extra": [operation("Rebuild", member="acid-demo-1")]},
+        f"{NO_PAUSE} Sessions on a replica end. The data of acid-demo-1 is deleted, and copied again.",
+    ),
     "a restore": (
         PAIR,
         {"extra": [operation("Restore", at="2026-03-02T11:00:00Z")]},
