@@ -110,7 +110,7 @@ def test_a_file_is_loaded_and_dumped(team: Team, tmp_path: Path) -> None:
     assert ("lacks the fixes" in loaded.err) == version.is_outdated
     dumped = team.people.user.spawn("dump", NAME, "-d", "foo").out
     assert (rows in dumped, "metric_helpers" in dumped) == (True, False)
-    assert "{n: keep}" in team.people.user.spawn("masking", NAME, "-d", "foo", code=1).out
+    assert '{"n": keep}' in team.people.user.spawn("masking", NAME, "-d", "foo", code=1).out
     team.people.user.spawn("psql", NAME, "foo", "-c", "DROP OWNED BY pgherd_owner_foo; DROP ROLE pgherd_owner_foo")
 
 
