@@ -241,8 +241,9 @@ def back_up_standby(bench: Bench, floor: Work) -> None:
     own = {"metadata": {"name": standby.name}, "spec": bench.manifest["spec"] | spec}
     bench.place.api.call("POST", standby.resources, bench.manifest | own)
     eventually(lambda: standby.condition("BackedUp").get("status") == "True", "the standby has a backup")
-    bench.cluster.ask("SELECT pg_switch_wal() FROM txid_current()")
-    bench.cluster.ask("CHECKPOINT")
+    with bench.cluster.connect() as session:  # a standby's backup needs a new checkpoint
+        session.execute("SELECT pg_switch_wal() FROM txid_current()")
+        session.execute("CHECKPOINT")
     bench.measure("standby backup", lambda: bench.run("backup", standby.name, "--yes"), floor)
     standby.destroy()
     eventually(lambda: not standby.pods(), "the standby is gone")
