@@ -44,10 +44,10 @@ fleet: audit many clusters, inventory compliance report, list versions superuser
 changes#the-command-line: cli kubectl plugin, shell completion, k9s
 schema-changes#rehearse: test try schema migration before production, will alter table lock block, ddl dry run, writable clone
 schema-changes#migrate: zero downtime schema migration, run alembic flyway django migrations safely, add column index, lock_timeout
-clones#clones: copy duplicate fork branch production prod database to staging dev test environment, refresh
-clones#standby-clusters: disaster recovery dr, another second region site datacenter, cross-region multi-cluster replication
-clones#a-delayed-standby: delayed replica, recovery_min_apply_delay, time lag
-clones#if-the-source-is-lost: promote standby cluster, region outage
+clones: copy duplicate fork branch production prod database to staging dev test environment, refresh
+standbys: disaster recovery dr, another second region site datacenter, cross-region multi-cluster replication
+standbys#a-delayed-standby: delayed replica, recovery_min_apply_delay, time lag
+standbys#if-the-source-is-lost: promote standby cluster, region outage
 connect: minimal smallest example yaml manifest, first cluster, connect my app, hostname service name port, where is the password, credentials secret, environment variables
 connect#connection-strings: url uri dsn jdbc database_url
 connect#survive-the-loss-of-a-node: connections hang, timeout keepalive

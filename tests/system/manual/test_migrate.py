@@ -74,7 +74,9 @@ def test_move_with_a_standby() -> None:
                 "5432": str(old.port),
             }
             reader.run("kind: postgresql")
-        reader.shell("pgherd promote acid-shop")
+            reader.wait_for_status("keeps up with its source")
+            reader.reach("pgherd promote")
+        reader.run("pgherd promote")
         assert reader.sql(f"{COUNT} WHERE NOT pg_is_in_recovery()", database="postgres") == 3
 
 

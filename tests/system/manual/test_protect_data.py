@@ -62,10 +62,10 @@ def test_backup() -> None:
         reader.wait_for_condition("BackedUp")
         reader.sql(orders(3), user="shop_owner_user")  # after the first backup, so that its replay has a commit
         reader.run("pgherd backup ")
-        reader.replacements["--at 13:57:40"] = f"--at {passed_second().isoformat()}"
+        reader.replacements["--at 16:29:56"] = f"--at {passed_second().isoformat()}"
         reader.sql("DROP TABLE data.orders")
 
-        assert " 3\n" in reader.run("pgherd psql", typing=f"{count};\n")
+        assert " 3\n" in reader.run(count)
         reader.run("pgherd recover")
         assert reader.sql(count, user="shop_reader_user") == 3
         reader.delete("acid-shop-look")
@@ -173,19 +173,54 @@ def test_clones() -> None:
         reader.turn_to("acid-copy")
         reader.run("clone:")
         assert reader.sql(COUNT) == 3
-        reader.delete("acid-copy")
 
+
+def test_standbys() -> None:
+    with reading("standbys.md") as reader:
+        reader.turn_to("acid-a")
+        reader.create(**PLAIN)
+        reader.sql(orders(3), user="shop")
+        reader.turn_to("acid-b")
+        reader.run("kind: postgresql")
+        reader.wait_for_status("keeps up with its source")
+        reader.run("standby_primary_slot_name")
+        reader.wait_for_sql("SELECT slot_name FROM pg_stat_wal_receiver", "acid_b")
         interrupt_a_standby(reader)
-        stop_before_a_mistake(reader)
+
         reader.run("--to-cluster")
         reader.sql("INSERT INTO orders DEFAULT VALUES", "acid-b")
-        reader.wait_for_sql(COUNT, 1, cluster="acid-shop")
+        reader.wait_for_sql(COUNT, 4, cluster="acid-a")
+        reader.reach("delay: 4h")
+        reader.shell("pgherd switchover acid-b --to-cluster acid-a --yes")
+        stop_before_a_mistake(reader)
         stop_the_source_first(reader)
 
 
+def interrupt_a_standby(reader: Reader) -> None:
+    reader.sql("ALTER ROLE standby VALID UNTIL '2000-01-01'", "acid-a")
+    reader.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_replication", "acid-a")
+    reader.compare_status("rejects the password")
+    reader.sql("ALTER ROLE standby VALID UNTIL 'infinity'", "acid-a")
+    reader.wait_for_condition("Replicating")
+
+
+def stop_before_a_mistake(reader: Reader) -> None:
+    reader.turn_to("acid-late")
+    reader.run("delay: 4h")
+    reader.wait_for_sql("SHOW recovery_min_apply_delay", "4h")
+    reader.sql("INSERT INTO orders DEFAULT VALUES", "acid-a")
+    reader.replacements[TIME] = passed_second().isoformat()
+    reader.sql("DELETE FROM orders", "acid-a")
+    reader.run("stop_at=")
+    reader.wait_for_status("has stopped before")
+    assert " 5\n" in reader.run("pgherd psql", typing=f"{COUNT};\n")
+    reader.run("pgherd promote")
+    assert reader.sql(f"{COUNT} WHERE NOT pg_is_in_recovery()") == 5
+    reader.delete("acid-late")
+
+
 def stop_the_source_first(reader: Reader) -> None:
-    reader.shell("pgherd switchover acid-b --to-cluster acid-shop --yes")
-    reader.turn_to("acid-shop")
+    reader.turn_to("acid-a")
     reader.sql("INSERT INTO orders DEFAULT VALUES")
     reader.run("pgherd hibernate")
     reader.compare_status("Its commits end at")
@@ -194,33 +229,7 @@ def stop_the_source_first(reader: Reader) -> None:
     reader.turn_to("acid-b")
     reader.wait_for_status("acid-b-0 does not")
     reader.run("pgherd promote acid-b")
-    assert reader.sql(f"{COUNT} WHERE NOT pg_is_in_recovery()", "acid-b") == 2
-
-
-def interrupt_a_standby(reader: Reader) -> None:
-    reader.replacements |= {"acid-a": "acid-shop", "acid_a": "acid_shop"}
-    reader.turn_to("acid-b", **PLAIN)
-    reader.run("standby_primary_slot_name")
-    reader.wait_for_sql("SELECT slot_name FROM pg_stat_wal_receiver", "acid_b")
-    reader.sql("ALTER ROLE standby VALID UNTIL '2000-01-01'", "acid-shop")
-    reader.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_replication", "acid-shop")
-    reader.compare_status("rejects the password")
-    reader.sql("ALTER ROLE standby VALID UNTIL 'infinity'", "acid-shop")
-
-
-def stop_before_a_mistake(reader: Reader) -> None:
-    reader.turn_to("acid-late")
-    reader.run("delay: 4h")
-    reader.wait_for_sql("SHOW recovery_min_apply_delay", "4h")
-    reader.sql("INSERT INTO orders DEFAULT VALUES", "acid-shop")
-    reader.replacements[TIME] = passed_second().isoformat()
-    reader.sql("DELETE FROM orders", "acid-shop")
-    reader.run("stop_at=")
-    reader.wait_for_status("has stopped before")
-    assert " 5\n" in reader.run("pgherd psql", typing=f"{COUNT};\n")
-    reader.run("pgherd promote")
-    assert reader.sql(f"{COUNT} WHERE NOT pg_is_in_recovery()") == 5
-    reader.delete("acid-late")
+    assert reader.sql(f"{COUNT} WHERE NOT pg_is_in_recovery()", "acid-b") == 1
 
 
 def test_retire() -> None:

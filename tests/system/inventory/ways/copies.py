@@ -53,16 +53,14 @@ RECOVERY = Way(
     differs=(UNLOGGED, *NO_SLOTS, DISABLED, NEW_PASSWORDS),
     machinery=RECORDS,
 )
-CLONE = Way("Clone, or restore to a new cluster", "clones.md#clones", differs=OF_A_COPY, machinery=RECORDS)
+CLONE = Way("Clone, or restore to a new cluster", "clones.md#a-permanent-clone", differs=OF_A_COPY, machinery=RECORDS)
 APPLICATION_COPY = Way(
     "Copy for an application",
     "clones.md#a-copy-for-an-application",
     differs=(*OF_A_COPY, *NO_PASSWORDS),
     machinery=RECORDS,
 )
-STANDBY = Way(
-    "Standby cluster, at its promotion", "clones.md#standby-clusters", differs=(UNLOGGED, *NO_SLOTS, NEW_PASSWORDS)
-)
+STANDBY = Way("Standby cluster, at its promotion", "standbys.md", differs=(UNLOGGED, *NO_SLOTS, NEW_PASSWORDS))
 PROOF = Way("Backup proof (effect on its cluster)", "backup.md#backup-proofs")
 
 WAYS = (SWITCHOVER, REBUILD, RESTORE_IN_PLACE, RECOVERY, CLONE, APPLICATION_COPY, STANDBY, PROOF)
