@@ -22,7 +22,6 @@ NOT_RUN = {
     ("clones.md", "secretKeyRef"): PART_OF_A_POD,
     ("debezium.md", "connector.class"): "run by tests/system/e2e/clients/test_frameworks.py",
     ("drivers.md", "secretKeyRef"): PART_OF_A_POD,
-    ("drivers.md", "volumeMounts"): PART_OF_A_POD,
     ("gitops.md", "will undo"): "needs Argo CD; tests/pgherd/cli/test_manifest_edit.py imitates it",
     ("gitops.md", "name: undo-incident"): "needs an archive of that time",
     ("gitops.md", "has run before"): "tests/pgherd/plan/operations/test_run_once.py has the message",

@@ -11,7 +11,7 @@ from tests.docs.pages import ROOT, pages
 EARLY_VERSION = re.compile(r"(?<![\d.])0\.[1-3]\.0(?!\.?\d)")
 EXCEPTIONS = {
     # Data that such a version has stored, and that today's code still meets.
-    ("docs/access.md", "Removing the `search_path` of a prepared role"),
+    ("docs/reference/access-details.md", "Removing the `search_path` of a prepared role"),
     ("docs/reference/access-details.md", "keep acting in their own name"),
     ("docs/reference/backup-details.md", "wrote no such record"),
     ("docs/reference/minor-update-details.md", "name only the version that took each backup"),

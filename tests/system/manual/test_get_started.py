@@ -95,17 +95,20 @@ def test_databases() -> None:
         reader.run("databaseOptions")
         assert reader.sql("SELECT min(name) FROM countries") == "Österreich"
 
-        reader.run("earthdistance")
-        assert reader.sql("SELECT earth() > 0", user="shop")
-
         reader.run("pgherd dump")
         reader.shell("sed -i 's/name text/name txet/' schema.sql")
-        reader.shell(
-            "kubectl delete configmap shop-schema; kubectl create configmap shop-schema --from-file=schema.sql"
-        )
+        update_script = "kubectl create configmap shop-schema --from-file=schema.sql --dry-run=client -o yaml"
+        update_script += " | kubectl replace -f -"
+        reader.shell(update_script)
         script = {"configMapKeyRef": {"name": "shop-schema", "key": "schema.sql"}}
         reader.change(databases={"second": "shop"}, databaseOptions={"second": {"initSql": [script]}})
         reader.compare_status("txet")
+        reader.shell("sed -i s/txet/text/ schema.sql")
+        reader.shell(update_script)
+
+        reader.run("earthdistance")
+        assert reader.sql("SELECT earth() > 0", user="shop")
+        reader.wait_for_sql("SELECT count(*) FROM countries", 0, database="second")
 
 
 def test_dumps() -> None:

@@ -103,7 +103,7 @@ def test_access() -> None:
     with reading("access.md") as reader:
         shop = reader.cluster()
         reader.turn_to("acid-shop", users={"app": [], "steward": ["superuser", "createdb"]})
-        reader.run("preparedDatabases")
+        reader.run("SELECT body FROM notes")
         reader.sql(orders(3), user="shop_owner_user")
         assert {"reports", "shop_reader_user"} <= set(reader.run("SELECT rolname").split())
 
@@ -150,7 +150,7 @@ def test_transaction_pooling() -> None:
     with reading("transaction-pooling.md") as reader:
         shop = reader.create(**PLAIN, enableConnectionPooler=True, connectionPooler={"numberOfInstances": 1})
         login = f"host={shop.service_address('-pooler')} user=shop password={shop.password('shop')} options=-cjit=off"
-        reader.run("mode: transaction")
+        assert reader.run("SHOW statement_timeout").split()[-1] == "0"
         with pytest.raises(psycopg.OperationalError, match="unsupported startup parameter"):
             psycopg.connect(login)
         reader.run("startupOptions=warn")
@@ -161,8 +161,7 @@ def test_transaction_pooling() -> None:
 
 def test_debezium() -> None:
     with reading("debezium.md") as reader:
-        reader.run("slots:")
-        reader.wait_for_condition("ReplicationSlots")
+        reader.run("kubectl wait")
         reader.sql("INSERT INTO orders DEFAULT VALUES")
         arguments = "'debezium', NULL, NULL, 'proto_version', '1', 'publication_names', 'debezium'"
         assert reader.sql(f"SELECT count(*) FROM pg_logical_slot_get_binary_changes({arguments})", user="debezium")
