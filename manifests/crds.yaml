@@ -1091,7 +1091,8 @@ spec:
                     name:
                       type: string
                       pattern: ^[a-z]([-_a-z0-9]{0,48}[a-z0-9])?$
-                      description: Unique name. If the image has an extension of this name, the check also runs `CREATE EXTENSION`.
+                      description: Unique name. If the image has an extension of this name, the image check also runs `CREATE
+                        EXTENSION`.
                     image:
                       type: string
                       pattern: ^[a-zA-Z0-9][-._:/@a-zA-Z0-9]*$
@@ -2844,7 +2845,8 @@ spec:
                     type: integer
                     format: int32
                     minimum: 0
-                    description: Most databases of one namespace, including released ones. The default is 10.
+                    description: Most databases of one namespace, including those whose object was deleted. The default is
+                      10.
                   connectionLimit:
                     type: integer
                     format: int32
@@ -3225,7 +3227,7 @@ spec:
                       description: Directories of copies that a crash has interrupted.
               tenants:
                 type: array
-                description: The databases of PostgresDatabase objects, including released ones.
+                description: The databases of PostgresDatabase objects, including those whose object was deleted.
                 items:
                   type: object
                   properties:
@@ -3580,7 +3582,8 @@ spec:
               enable_backup_proof:
                 type: boolean
                 description: Verify each new base backup by restoring it, on `backup_proof_schedule`; manifest `enableBackupProof`
-                  wins. Requires pgherd's image. During the check, each cluster needs one extra volume of a member's size.
+                  wins. Requires pgherd's image. During this test restore, each cluster needs one extra volume of a member's
+                  size.
               backup_proof_schedule:
                 type: string
                 pattern: ^(\d+|\*)(/\d+)?(\s+(\d+|\*)(/\d+)?){4}$
@@ -4881,8 +4884,8 @@ spec:
                   before that. `Revert`: The cluster rolls back to the previous data, from before an upgrade or restore. `Confirm`:
                   The previous data is deleted. `Rotate`: Passwords change now. Applications must read the new password from
                   the Secret. `Backup`: A member takes a full base backup, which only adds disk load. `Promote`: A standby
-                  cluster accepts writes, even if the check of its source fails or the source is unreachable. `Demote`: The
-                  cluster follows `spec.standby`, even if the check of that source fails or it is unreachable. `Move`: Each
+                  cluster accepts writes, even if its source may still accept writes, or is unreachable. `Demote`: The cluster
+                  follows `spec.standby`, even if that source may lack some of its commits, or is unreachable. `Move`: Each
                   member gets a new volume with the class and size in the manifest. `Restore`: Point-in-time recovery in place.
                   `Migrate`: `pgherd migrate` creates it. While the migration runs, the operator restarts nothing. `Import`:
                   The operator creates it for `spec.import`. `Export`: The operator creates it for `spec.export`.'

@@ -8,6 +8,7 @@ from enum import StrEnum
 
 from msgspec import Struct
 
+from pgdiagnosis.units import counted
 from pgjobs.values import UnixTime
 
 CLUSTER = "NAME"
@@ -83,10 +84,10 @@ class Fix(Struct, frozen=True, omit_defaults=True):
 
 
 class Cause(Struct, frozen=True):
-    """One reason why sessions are held up.
+    """One reason why sessions are delayed.
 
     ``title`` names the cause without statement texts or changing figures, so it fits into a condition. ``sentence``
-    has the figures. ``sessions`` is the average number held up beyond the usual. A change is related to the cause if it
+    has the figures. ``sessions`` is the average number delayed beyond the usual. A change is related to the cause if it
     names one of the ``objects``.
     """
 
@@ -101,6 +102,10 @@ class Cause(Struct, frozen=True):
     change: Change | None = None
     follows: bool = False
     """True if this is an effect of another cause, and ends with it."""
+
+    def describe_delay(self) -> str:
+        """Say how many sessions this delays. Empty if it delays none, as with a lack of memory."""
+        return f"delays {counted(self.sessions, 'session')}" if self.sessions else ""
 
     def related(self, changes: Iterable[Change]) -> Change | None:
         """Return the latest change that names the first possible object."""

@@ -15,6 +15,7 @@ from pgdiagnosis.plans import Plan
 from pgdiagnosis.rules.memory import MemoryUse
 from pgdiagnosis.series import Band, Group, Point, Space, bands, grouped, point, space
 from pgdiagnosis.statement_history import Figures, StatementHistory, figures, history
+from pgdiagnosis.units import average
 from pgjobs.values import UnixTime
 
 __all__ = [
@@ -69,6 +70,13 @@ class Report(Struct, omit_defaults=True):
     own_statements: tuple[StatementRow, ...] = ()
     statement: StatementHistory | None = None
     space: tuple[Space, ...] = ()
+
+    def describe_load(self) -> str:
+        """Compare the load with the usual one, in sentences."""
+        waiting = self.state.pool.waiting
+        pooler = f"Clients waiting in the pooler: {max(1, round(waiting)):,}. " if waiting else ""
+        usually = "" if self.usual_load is None else f", usually {average(self.usual_load)}"
+        return f"{pooler}Busy or waiting sessions: {average(self.load)} on average{usually}."
 
 
 def report(

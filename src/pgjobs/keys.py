@@ -89,8 +89,8 @@ TENANTS_REVIEWED = _annotation(
     "pgherd.io/tenants-reviewed",
     _CLUSTER,
     _USER,
-    "Ends the hold on the tenants of a previous source. The value is the turn of the right to write, so it does not "
-    "outlast the next switch.",
+    "Confirms that no PostgresDatabase of this cluster's previous source owns a database here. The status names the "
+    "value, which is valid until the next switch between the clusters.",
 )
 CONNECTION_KEYS = _annotation(
     "pgherd.io/connection-keys",
@@ -276,7 +276,9 @@ CREATED_FOR_CLONE = _annotation(
 APPLIED = _annotation(
     "pgherd.io/applied", "each object that pgherd applies", _OPERATOR, "A digest of the manifest that was applied last."
 )
-REFUSALS = _annotation("pgherd.io/refusals", _CLUSTER, _OPERATOR, "The values that a trial has refused, as JSON.")
+REFUSALS = _annotation(
+    "pgherd.io/refusals", _CLUSTER, _OPERATOR, "The values that pgherd has tried and refused, as JSON."
+)
 ROLLOUT_GROUP = _label(
     "pgherd.io/rollout-group",
     _CLUSTER,
@@ -290,7 +292,10 @@ CHECK_RESULT = _annotation(
     "pgherd.io/check-result", _CLUSTER, _OPERATOR, "The result of the check of a new pod template, as JSON."
 )
 CHECK_OMISSIONS = _annotation(
-    "pgherd.io/unchecked", "check pod", _OPERATOR, "The needs that the check was not given to try."
+    "pgherd.io/unchecked",
+    "check pod",
+    _OPERATOR,
+    "What the cluster needs of an image, but the image check could not try.",
 )
 GUARDS_SORT_ORDER = _annotation(
     "pgherd.io/guards-sort-order",

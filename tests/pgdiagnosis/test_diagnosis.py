@@ -80,7 +80,7 @@ CASES = {
     ),
     Kind.POOL_FULL: (
         quiet(state=replace(USUAL.state, pool=Pool(40, 3, 30))),
-        "The pooler holds up 40 clients for up to 3 s, with 30 server connections in use.",
+        "The pooler keeps 40 clients waiting for up to 3 s, with 30 server connections in use.",
     ),
     Kind.CONNECTION_STORM: (quiet(connects={"php": 960}), "Clients open 96 connections per second, usually 0."),
 }

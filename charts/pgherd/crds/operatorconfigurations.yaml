@@ -157,7 +157,8 @@ spec:
               enable_backup_proof:
                 type: boolean
                 description: Verify each new base backup by restoring it, on `backup_proof_schedule`; manifest `enableBackupProof`
-                  wins. Requires pgherd's image. During the check, each cluster needs one extra volume of a member's size.
+                  wins. Requires pgherd's image. During this test restore, each cluster needs one extra volume of a member's
+                  size.
               backup_proof_schedule:
                 type: string
                 pattern: ^(\d+|\*)(/\d+)?(\s+(\d+|\*)(/\d+)?){4}$

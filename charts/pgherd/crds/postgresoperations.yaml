@@ -72,8 +72,8 @@ spec:
                   before that. `Revert`: The cluster rolls back to the previous data, from before an upgrade or restore. `Confirm`:
                   The previous data is deleted. `Rotate`: Passwords change now. Applications must read the new password from
                   the Secret. `Backup`: A member takes a full base backup, which only adds disk load. `Promote`: A standby
-                  cluster accepts writes, even if the check of its source fails or the source is unreachable. `Demote`: The
-                  cluster follows `spec.standby`, even if the check of that source fails or it is unreachable. `Move`: Each
+                  cluster accepts writes, even if its source may still accept writes, or is unreachable. `Demote`: The cluster
+                  follows `spec.standby`, even if that source may lack some of its commits, or is unreachable. `Move`: Each
                   member gets a new volume with the class and size in the manifest. `Restore`: Point-in-time recovery in place.
                   `Migrate`: `pgherd migrate` creates it. While the migration runs, the operator restarts nothing. `Import`:
                   The operator creates it for `spec.import`. `Export`: The operator creates it for `spec.export`.'

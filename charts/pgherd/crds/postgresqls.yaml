@@ -1091,7 +1091,8 @@ spec:
                     name:
                       type: string
                       pattern: ^[a-z]([-_a-z0-9]{0,48}[a-z0-9])?$
-                      description: Unique name. If the image has an extension of this name, the check also runs `CREATE EXTENSION`.
+                      description: Unique name. If the image has an extension of this name, the image check also runs `CREATE
+                        EXTENSION`.
                     image:
                       type: string
                       pattern: ^[a-zA-Z0-9][-._:/@a-zA-Z0-9]*$
@@ -2844,7 +2845,8 @@ spec:
                     type: integer
                     format: int32
                     minimum: 0
-                    description: Most databases of one namespace, including released ones. The default is 10.
+                    description: Most databases of one namespace, including those whose object was deleted. The default is
+                      10.
                   connectionLimit:
                     type: integer
                     format: int32
@@ -3225,7 +3227,7 @@ spec:
                       description: Directories of copies that a crash has interrupted.
               tenants:
                 type: array
-                description: The databases of PostgresDatabase objects, including released ones.
+                description: The databases of PostgresDatabase objects, including those whose object was deleted.
                 items:
                   type: object
                   properties:

@@ -363,7 +363,7 @@ groups:
     for: 2m
     labels: {severity: warning}
     annotations:
-      summary: "{{ $labels.namespace }}/{{ $labels.postgresql }} is slow; sessions held up: {{ $value }}"
+      summary: "{{ $labels.namespace }}/{{ $labels.postgresql }} is slow; delayed sessions: {{ $value }}"
       description: "Run: pgherd slow -n {{ $labels.namespace }} {{ $labels.postgresql }}"
       runbook_url: https://github.com/pgherd/pgherd/blob/main/docs/runbooks/PostgresSlow.md
 

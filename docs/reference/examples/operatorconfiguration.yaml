@@ -70,8 +70,8 @@ configuration:
   # first. 0: no limit.
   max_updating_clusters: 3
   # Verify each new base backup by restoring it, on `backup_proof_schedule`; manifest
-  # `enableBackupProof` wins. Requires pgherd's image. During the check, each cluster needs one extra
-  # volume of a member's size.
+  # `enableBackupProof` wins. Requires pgherd's image. During this test restore, each cluster needs
+  # one extra volume of a member's size.
   enable_backup_proof: false
   # Cron schedule, in UTC, for verifying the newest base backup. A backup that is already verified is
   # skipped.

@@ -354,7 +354,8 @@ spec:
   # gets them.
   extensions:
   -
-    # Unique name. If the image has an extension of this name, the check also runs `CREATE EXTENSION`.
+    # Unique name. If the image has an extension of this name, the image check also runs `CREATE
+    # EXTENSION`.
     name: "example"
     # Image with files in `/usr/lib/postgresql/MAJOR/lib` and `/usr/share/postgresql/MAJOR`, as in
     # Debian's packages. It can hold several major versions.
@@ -697,7 +698,7 @@ spec:
     # Namespaces whose objects are served, or `*` for all. Removing one releases its databases, and
     # keeps the data.
     namespaces: ["wiki"]
-    # Most databases of one namespace, including released ones. The default is 10.
+    # Most databases of one namespace, including those whose object was deleted. The default is 10.
     maxPerNamespace: 10
     # Most connections of each tenant's login. By default there is no limit.
     connectionLimit: 50

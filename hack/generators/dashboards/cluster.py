@@ -153,7 +153,7 @@ def _waits() -> list[Json]:
     return [
         graph("Sessions by wait", [(f"sum by (wait) (pgherd_sessions{{{PODS}}})", "{{wait}}")], 8, about=FROM_PODS),
         graph(
-            "Sessions held up",
+            "Delayed sessions",
             [(own("held_up_sessions", "cause"), "{{cause}}")],
             8,
             about="For the evidence and the fix, run pgherd slow $postgresql.",

@@ -7,7 +7,7 @@ from collections import Counter
 from pgdiagnosis.causes import CLUSTER, Cause, Fix, Kind, set_field
 from pgdiagnosis.queries import CLIENT
 from pgdiagnosis.rules.comparison import MATTERS, MUCH, Comparison
-from pgdiagnosis.units import counted, duration, number
+from pgdiagnosis.units import counted, duration, number, quantity
 from pgjobs.sql_quoting import readable_literal
 
 STORM = 10
@@ -113,7 +113,7 @@ def full_pool(seen: Comparison) -> Cause | None:
     return Cause(
         Kind.POOL_FULL,
         "clients wait for a connection of the pooler",
-        f"The pooler holds up {counted(pool.waiting, 'client')} for up to {duration(pool.longest)}, "
+        f"The pooler keeps {counted(pool.waiting, 'client')} waiting for up to {duration(pool.longest)}, "
         f"with {counted(pool.servers, 'server connection')} in use.",
         sessions,
         busiest.text if busiest else "",
@@ -132,7 +132,7 @@ def storm(seen: Comparison) -> Cause | None:
     return Cause(
         Kind.CONNECTION_STORM,
         f"{application} does not reuse its connections",
-        f"Clients open {number(now)} connections per second, usually {number(usually)}.",
+        f"Clients open {quantity(now, 'connection')} per second, usually {number(usually)}.",
         (now - usually) * CONNECT_SECONDS + seen.cpu_queue,
         fixes=(_USE_POOLER,),
     )

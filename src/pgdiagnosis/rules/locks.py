@@ -18,7 +18,7 @@ from pgdiagnosis.frames import Blocker
 from pgdiagnosis.migration.advice import changes_schema, gentler
 from pgdiagnosis.rules.comparison import MATTERS, MUCH, Comparison
 from pgdiagnosis.sessions import Session, Wait
-from pgdiagnosis.units import counted, duration, number
+from pgdiagnosis.units import average, counted, duration
 
 LASTING, STUCK = 2.0, 10.0
 """Seconds from which a blocker is a cause of its own: if it is the only one, and if others held the lock before it."""
@@ -169,7 +169,7 @@ def _contention(seen: Comparison, blockers: Sequence[Blocker], sessions: float) 
         advice = gentler(holder.query) or advice
         advice += _WEAKER * bool(re.search(r"\bFOR UPDATE\b", holder.query, re.IGNORECASE))
         victim, evidence = holder, [*evidence, f"waiting: {victim.query}"]
-    sentence = f"On average {number(sessions + usually)} sessions wait for locks, usually {number(usually)}."
+    sentence = f"Sessions that wait for locks: {average(sessions + usually)} on average, usually {average(usually)}."
     return Cause(Kind.LOCK_CONTENTION, title, sentence, sessions, victim.query, tuple(evidence), (Fix("", advice),))
 
 

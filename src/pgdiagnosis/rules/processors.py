@@ -10,7 +10,7 @@ from pgdiagnosis.frames import Work
 from pgdiagnosis.rules import storage
 from pgdiagnosis.rules.comparison import MATTERS, MUCH, Comparison
 from pgdiagnosis.rules.suspects import Suspect
-from pgdiagnosis.units import number, percent
+from pgdiagnosis.units import number, percent, quantity
 
 THROTTLED = 0.25
 """Fraction of scheduler periods from which the CPU limit is the bottleneck."""
@@ -49,7 +49,7 @@ def more_calls(seen: Comparison, explained: Collection[str]) -> Cause | None:
     return Cause(
         Kind.MORE_CALLS,
         f"{work.client} runs a {'statement far more often than usual' if usually else 'new statement very often'}",
-        f"{work.client} runs this statement {number(now)} times per second, "
+        f"{work.client} runs this statement {quantity(now, 'time')} per second, "
         f"usually {number(usually) if usually else 'never'}.",
         sessions,
         work.text,
@@ -82,7 +82,7 @@ def shortage(seen: Comparison) -> Cause | None:
             fixes=(set_field(f"resources.limits.cpu={math.ceil(2 * limit)}", "may need a restart"),),
             objects=("limits.cpu", "resources"),
         )
-    used = f"PostgreSQL uses {number(now.rate('cpu'))} of the node's {number(now.state.cpus)} CPUs"
+    used = f"PostgreSQL uses {number(now.rate('cpu'))} of the node's {quantity(now.state.cpus, 'CPU')}"
     own_load = seen.uses_more_cpu or now.rate("cpu") > 0.7 * now.state.cpus
     needed = math.ceil(now.rate("cpu") + seen.cpu_queue)
     fix = set_field(f"resources.requests.cpu={needed}", "may need a restart")

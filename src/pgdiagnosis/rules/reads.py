@@ -238,6 +238,6 @@ def large_scan(suspect: Suspect) -> Cause | None:
     does, advice = next(purpose for words, *purpose in _PURPOSES if re.search(words, suspect.work.text, re.IGNORECASE))
     if name not in scans and plan.outline:
         does, advice = "reads much", f"look for a trigger, function, policy or foreign key that reads {name}"
-    returned = f" for {number(suspect.work.per_call(suspect.work.rows))}" if waste else ""
+    returned = f" to return {number(suspect.work.per_call(suspect.work.rows))}" if waste else ""
     title = f"a statement of {suspect.work.client} {does} of table {name}"
     return suspect.cause(Kind.LARGE_SCAN, title, f"it reads about {counted(rows, 'row')}{returned}", Fix("", advice))

@@ -14,7 +14,7 @@ from pgdiagnosis.plans import LARGE, Plan, Table
 from pgdiagnosis.rules import reads, vacuum
 from pgdiagnosis.rules.comparison import MUCH
 from pgdiagnosis.rules.suspects import WASTE, Suspect
-from pgdiagnosis.units import counted, duration, number, percent, size
+from pgdiagnosis.units import counted, duration, number, percent, quantity, size
 from pgjobs.sql_quoting import readable_identifier
 
 WARMING_UP = 1800
@@ -246,7 +246,7 @@ def _new_indexes(suspect: Suspect) -> Cause | None:
         return None
     title = f"new indexes make each write to {reads.name} more expensive"
     advice = Fix("", "drop those that no statement needs; an update of an indexed column must write to all indexes")
-    detail = f"each call touches {number(reads.index_blocks)} pages of indexes"
+    detail = f"each call touches {quantity(reads.index_blocks, 'page')} of indexes"
     return replace(suspect.cause(Kind.COSTLY_WRITES, title, detail, advice), change=created[-1])
 
 
@@ -257,7 +257,7 @@ def _cold_cache(suspect: Suspect) -> Cause | None:
         return None
     if suspect.seen.usual.start > now.state.started or suspect.is_costlier:
         return None
-    detail = f"each call reads {number(read)} blocks from outside shared_buffers instead of {number(usually)}"
+    detail = f"each call reads {quantity(read, 'block')} from outside shared_buffers instead of {number(usually)}"
     advice = Fix("", "this ends by itself; pg_prewarm loads a table sooner")
     cause = suspect.cause(Kind.COLD_CACHE, "the cache is cold after a restart", detail, advice)
     return replace(cause, objects=("PostgreSQL started",))
@@ -273,7 +273,7 @@ def _slow_function(suspect: Suspect) -> Cause | None:
     times = function.calls / max(0.001, seen.calls(suspect.key)[0])
     detail, advice = f"most of that is spent in the {function}", "make the function cheaper, or move it out of the call"
     if suspect.work.calls and times >= 100:
-        detail = f"it calls the {function} about {number(times)} times"
+        detail = f"it calls the {function} about {quantity(times, 'time')}"
         advice = "do not call it for each row: use a join, or (SELECT function()) if its arguments are the same"
     return suspect.cause(Kind.SLOW_FUNCTION, f"the {function} slows a statement down", detail, Fix("", advice))
 

@@ -84,7 +84,7 @@ def slow_reads(seen: Comparison) -> Cause | None:
     sessions = seen.more_waiting(Wait.DISK)
     if not seen.has_baseline or sessions < MATTERS or now > 1.5 * usually or seen.now.load > MUCH * sessions:
         return None
-    sentence = f"The disk holds up {counted(sessions, 'more session')} than usual, although they read no more."
+    sentence = f"The disk delays {counted(sessions, 'more session')} than usual, although they read no more."
     return Cause(Kind.SLOW_DISK, "the disk is slow", sentence, sessions, fixes=(_ASK_PROVIDER,), objects=("volume",))
 
 
@@ -100,7 +100,7 @@ def _commits_are_slow(seen: Comparison, wait: Wait) -> bool:
 
 def _commit_wait(seen: Comparison, wait: Wait, what: str) -> str:
     if not seen.now.counters.get("writes"):
-        return f"No commit finishes, and {what} holds up {counted(seen.now.waiting(wait), 'session')}"
+        return f"No commit finishes, and {what} delays {counted(seen.now.waiting(wait), 'session')}"
     usually = _per_commit(seen.usual, wait)
     instead = f" instead of {duration(usually)}" if usually else ""
     return f"A commit waits {duration(_per_commit(seen.now, wait))}{instead} for {what}"

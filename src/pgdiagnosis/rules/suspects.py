@@ -17,7 +17,7 @@ from pgdiagnosis.frames import Work
 from pgdiagnosis.plans import Plan, Table
 from pgdiagnosis.rules.comparison import MATTERS, MUCH, Comparison
 from pgdiagnosis.sessions import Session
-from pgdiagnosis.units import counted, duration, number, percent
+from pgdiagnosis.units import counted, duration, number, percent, quantity
 
 SLOWER = 2
 WASTE = 1000
@@ -175,7 +175,7 @@ class Suspect:
             yield "no call has finished, so its blocks and rows are not counted yet"
         else:
             now, usually = self.seen.calls(self.key)
-            yield f"{number(now)} calls per second" + ("" if self.is_new else f", usually {number(usually)}")
+            yield f"{quantity(now, 'call')} per second" + ("" if self.is_new else f", usually {number(usually)}")
         if work.blocks:
             yield f"each call touches {_cost(work)}" + (f", usually {_cost(before)}" if self._has_usual_blocks else "")
         if (reads := self.reads) and reads.rows >= 1:
@@ -232,4 +232,4 @@ def _key(session: Session) -> str:
 
 
 def _cost(work: Work) -> str:
-    return f"{number(work.per_call(work.blocks))} blocks for {number(work.per_call(work.rows))} rows"
+    return f"{quantity(work.per_call(work.blocks), 'block')} for {quantity(work.per_call(work.rows), 'row')}"

@@ -11,7 +11,7 @@ from pgdiagnosis.rules.locks import END_PREPARED, terminate
 from pgdiagnosis.rules.reads import BLOCK
 from pgdiagnosis.rules.storage import floods_wal
 from pgdiagnosis.rules.suspects import Suspect
-from pgdiagnosis.units import duration, number, size
+from pgdiagnosis.units import duration, number, quantity, size
 from pgjobs.sql_quoting import qualified
 
 OLD_TRANSACTION = 10
@@ -31,7 +31,9 @@ def dead_rows(suspect: Suspect) -> Cause | None:
         # A bulk write leaves these rows behind itself.
         return None
     now = suspect.seen.now
-    detail = f"{table.name} has {number(table.dead_rows)} dead and {number(table.rows)} live rows in {size(table.size)}"
+    detail = (
+        f"{table.name} has {number(table.dead_rows)} dead and {quantity(table.rows, 'live row')} in {size(table.size)}"
+    )
     vacuum = suspect.sql(f"VACUUM (ANALYZE) {table.sql}", ONLINE)
     # Otherwise the pages stay, and a sequential scan still reads them.
     if any(scan.sequential and suspect.plan.table(scan) == table for scan in suspect.plan.scans):
@@ -53,7 +55,7 @@ def dead_rows(suspect: Suspect) -> Cause | None:
 
 
 def _rewrite(suspect: Suspect, table: Table) -> Fix:
-    note = f"blocks the table while it copies {number(table.rows)} rows; pg_repack does not"
+    note = f"blocks the table while it copies {quantity(table.rows, 'row')}; pg_repack does not"
     return suspect.sql(f"VACUUM (FULL, ANALYZE) {table.sql}", note)
 
 
@@ -77,7 +79,7 @@ def empty_pages(suspect: Suspect) -> Cause | None:
             return suspect.cause(
                 Kind.VACUUM_BEHIND,
                 f"table {table.name} is mostly empty space",
-                f"it reads {size(table.size)} for {number(table.rows)} rows",
+                f"it reads {size(table.size)} for {quantity(table.rows, 'row')}",
                 _rewrite(suspect, table),
             )
     return None
@@ -92,7 +94,7 @@ def worn_index(suspect: Suspect) -> Cause | None:
     used = [index for scan in suspect.plan.scans if scan.table == waste.name for index in scan.indexes]
     if len(used) != 1 or not (table := tables.get(waste.name)):
         return None
-    index, detail = qualified(table.schema, used[0]), f"each call reads {number(waste.index_blocks)} pages of it"
+    index, detail = qualified(table.schema, used[0]), f"each call reads {quantity(waste.index_blocks, 'page')} of it"
     if table.special.get(used[0]) == "gin":
         return suspect.cause(
             Kind.VACUUM_BEHIND,
@@ -117,6 +119,6 @@ def unmarked_pages(suspect: Suspect) -> Cause | None:
     return suspect.cause(
         Kind.VACUUM_BEHIND,
         f"index-only scans must visit table {table.name}, which has changed since its last vacuum",
-        f"each call fetches {number(reads.blocks - reads.index_blocks)} pages of the table",
+        f"each call fetches {quantity(reads.blocks - reads.index_blocks, 'page')} of the table",
         suspect.sql(f"VACUUM {table.sql}", "updates the visibility map"),
     )

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pgdiagnosis.causes import Cause, Fix, Kind
 from pgdiagnosis.frames import Frame, Work
 from pgdiagnosis.rules.comparison import MUCH, Comparison
-from pgdiagnosis.units import number
+from pgdiagnosis.units import average
 
 LEAST = 1.5
 """Sessions beyond the usual. A single one that streams or sleeps holds up no other."""
@@ -79,7 +79,7 @@ def causes(seen: Comparison) -> Iterator[Cause]:
         if now - usually >= LEAST and now >= MUCH * usually:
             work = max(seen.now.statements.values(), key=lambda work: _samples(work, meaning))
             event = max(_events(work, meaning), key=work.events.__getitem__)
-            sentence = f"On average {number(now)} sessions wait for {event}, usually {number(usually)}."
+            sentence = f"Sessions that wait for {event}: {average(now)} on average, usually {average(usually)}."
             title, fixes = meaning.title.format(work.client), (Fix("", meaning.advice),)
             yield Cause(meaning.kind, title, sentence, now - usually, work.text, fixes=fixes)
 

@@ -82,7 +82,7 @@ _TUNING = {
 }
 _TENANTS = {
     "type": "array",
-    "description": "The databases of PostgresDatabase objects, including released ones.",
+    "description": "The databases of PostgresDatabase objects, including those whose object was deleted.",
     "items": {
         "type": "object",
         "properties": {

@@ -16,6 +16,7 @@ import typer
 from typer.core import TyperGroup
 
 from pgherd import __version__
+from pgherd.cli.command_map import GROUP_OF, GROUPS
 from pgherd.cli.commands import (
     changes,
     clusters,
@@ -35,18 +36,7 @@ from pgherd.cli.invocation import Invocation
 from pgherd.cli.results import name_of
 from pgherd.client.go_flags import unix_flags
 
-GROUPS = {
-    "Everyday": "up create get status psql connect plan apply logs console",
-    "Change": "set scale wait upgrade rehearse migrate now hibernate wake delete",
-    "Back up and copy": "backup backups restore clone recover dump load masking import export",
-    "Investigate": "why history slow sessions advise report doctor",
-    "Operate": "switchover failover restart reload rebuild move pause resume promote demote cancel terminate",
-    "Log in": "password login rotate",
-    "Set up": "validate explain render schema crd config helm-values run version down local",
-}
 TYPER_USAGE = 2
-GROUP_OF = {name: group for group, names in GROUPS.items() for name in names.split()}
-"""The order of the commands in the help. Plain ``pgherd`` shows only the first group."""
 
 
 class GroupedCommands(TyperGroup):
@@ -58,11 +48,12 @@ class GroupedCommands(TyperGroup):
         grouped = {name: commands[name] for name in GROUP_OF if name in commands and not commands[name].rich_help_panel}
         for name, command in grouped.items():
             command.rich_help_panel = GROUP_OF[name]
+            command.short_help = GROUPS[GROUP_OF[name]][name]
         self.commands = grouped | commands
 
     def overview(self, program: str) -> str:
         """Return the everyday commands, for one screen."""
-        lines = [f"  {name:<9} {self.commands[name].get_short_help_str(88)}" for name in GROUPS["Everyday"].split()]
+        lines = [f"  {name:<9} {self.commands[name].get_short_help_str(88)}" for name in next(iter(GROUPS.values()))]
         more = f"{program} --help lists all commands, and {program} COMMAND --help describes one."
         return "\n".join([self.help or "", "", *lines, "", more])
 

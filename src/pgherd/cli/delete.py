@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
+from pgdiagnosis.units import quantity
 from pgherd.api.conditions import Reason
 from pgherd.api.manifest.clone import LATEST
 from pgherd.cli import output
@@ -143,14 +144,14 @@ async def delete_archive(invocation: Invocation, name: str, uid: str, options: D
         archive = await archive_deletion.deletable_archive(session, name, uid)
         planned = archive_deletion.deletion_of(archive)
         places = " and its copy ".join(filter(None, (planned.location, planned.copy_location)))
-        count = f"{planned.backups} backup{'' if planned.backups == 1 else 's'}"
+        count = quantity(planned.backups, "backup")
         kept = f", including the kept {', '.join(planned.kept_backups)}" if planned.kept_backups else ""
         what = f"the archive {places} with {count}{kept}"
         if options.dry_run:
             output.result(planned, options.form, lambda _: output.say(f"delete      {what}"))
             return
         confirm(f"Delete {what}? {session.namespace}/{name} can never be restored from it again.", yes=options.yes)
-        output.note("waiting until its last heartbeat is old enough, and deleting it")
+        output.note("waiting to be sure that no cluster writes to the archive, and then deleting it")
         async with time_limit(options.timeout):
             with on_interrupt("the archive may be partly deleted. To finish, run the command again"):
                 result = await archive_deletion.delete_archive(session, archive)
@@ -211,7 +212,7 @@ async def _question(session: Session, name: str, options: DeletionOptions) -> st
         session.unread.add("what the operator keeps", error)
         data = "Its data will be lost, unless the operator keeps volumes."
     count = len(members.rows)
-    return f"Delete {cluster} with its {count} member{'' if count == 1 else 's'}? {data}"
+    return f"Delete {cluster} with its {quantity(count, 'member')}? {data}"
 
 
 async def outlook_of(session: Session, name: str, configuration: str = "") -> DeletionPreview:

@@ -123,7 +123,7 @@ CONDITIONS: Mapping[str, Description] = {
         Evidence(Witness.EACH_MEMBER, "Each member's samples of its sessions"),
         {
             Reason.AS_USUAL: Meaning(ROUTINE, "no member reports an incident"),
-            Reason.SLOW: Meaning(ACTION, "sessions are held up; the message names the member and the cause"),
+            Reason.SLOW: Meaning(ACTION, "sessions are delayed; the message names the member and the cause"),
             Reason.OUT_OF_MEMORY: Meaning(
                 WARNING, "a member's container was killed for its memory in the last three minutes"
             ),
@@ -132,7 +132,11 @@ CONDITIONS: Mapping[str, Description] = {
     ConditionType.CONFIGURATION_VALID: Description(
         Topic.CHANGES,
         "runbooks/PostgresChangeStuck.md",
-        Evidence(Witness.API_SERVER, "The manifest, and a trial of changed parameters in the primary's pod", "watched"),
+        Evidence(
+            Witness.API_SERVER,
+            "The manifest, and its changed parameters, tried on a scratch server in the primary's pod",
+            "watched",
+        ),
         {
             Reason.VALID: Meaning(ROUTINE, "the manifest is valid"),
             Reason.INVALID: Meaning(
@@ -192,7 +196,7 @@ CONDITIONS: Mapping[str, Description] = {
             "state",
         ),
         {
-            Reason.AS_WANTED: Meaning(ROUTINE, "each member has what its source offered a minute ago"),
+            Reason.AS_WANTED: Meaning(ROUTINE, "each member has all WAL that its source had a minute ago"),
             Reason.NOT_RECEIVING: Meaning(
                 ACTION, "a member gets no current WAL; the message says since when, why, and how to fix it"
             ),
@@ -207,7 +211,7 @@ CONDITIONS: Mapping[str, Description] = {
                 "runbooks/PostgresTwoWriters.md",
             ),
             Reason.NOT_CHECKED: Meaning(NOTE, "a member's image does not report; only its stream is checked"),
-            Reason.UNKNOWN: Meaning(PASSING, "a member is down, or has no verdict yet", _NO_EVIDENCE),
+            Reason.UNKNOWN: Meaning(PASSING, "a member is down, or has not compared its position yet", _NO_EVIDENCE),
         },
     ),
     ConditionType.DISK_SPACE: Description(
@@ -324,7 +328,7 @@ CONDITIONS: Mapping[str, Description] = {
         "platforms.md",
         Evidence(Witness.EACH_MEMBER, "Each member's last upload", "its schedule"),
         {
-            Reason.SHIPPED: Meaning(ROUTINE, "no member has a log that is overdue"),
+            Reason.SHIPPED: Meaning(ROUTINE, "each log that is due has been uploaded"),
             Reason.SHIPPING_FAILED: Meaning(
                 WARNING, "logs wait on a volume or were lost, or a variable is invalid; the message says which"
             ),
@@ -434,7 +438,7 @@ CONDITIONS: Mapping[str, Description] = {
                 NOTE, "other clusters roll out an operator change first; the message says how to proceed"
             ),
             Reason.AS_WANTED: Meaning(ROUTINE, "nothing is left to do"),
-            Reason.INVALID: Meaning(NOTE, "the manifest, or a part of it, cannot be used, so nothing is done for it"),
+            Reason.INVALID: Meaning(NOTE, "the manifest or a part of it is invalid, and is not applied"),
         },
         good=False,
     ),

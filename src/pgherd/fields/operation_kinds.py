@@ -199,13 +199,13 @@ KINDS: Mapping[str, OperationKind] = {
         intent=("back up the cluster",),
     ),
     "Promote": OperationKind(
-        "A standby cluster accepts writes, even if the check of its source fails or the source is unreachable.",
+        "A standby cluster accepts writes, even if its source may still accept writes, or is unreachable.",
         disturbs=True,
         runs_once=True,
         intent=("promote the standby cluster",),
     ),
     "Demote": OperationKind(
-        "The cluster follows `spec.standby`, even if the check of that source fails or it is unreachable.",
+        "The cluster follows `spec.standby`, even if that source may lack some of its commits, or is unreachable.",
         restarts="Restarts the primary as a standby leader. Adding `spec.standby` has the same effect.",
         disturbs=True,
         breaks_transfers=True,

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
+from pgdiagnosis.units import duration
 from pgherd.facts.reports.estimates import Estimates
 from pgherd.plan.operations.steps import ForOperation, SubmitJob
 from pgherd.plan.steps import Impact, RecreatePod, Step
@@ -104,12 +105,12 @@ def _kind(step: Step) -> str:
 
 
 def in_words(seconds: float) -> str:
-    """Format an estimate with suitable precision: ``5 s``, ``2 min``, ``1.5 h``."""
+    """Format an estimate with suitable precision: ``5 s``, ``2 min``, ``1 h 30 min``."""
     if seconds < 1:
         return "< 1 s"
     if seconds < 90:
         return f"{seconds:.0f} s"
-    return f"{seconds / 60:.0f} min" if seconds < 5400 else f"{seconds / 3600:.1f} h"
+    return duration(60 * round(seconds / 60))
 
 
 def roughly(seconds: float) -> str:

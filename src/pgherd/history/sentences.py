@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from pgdiagnosis.units import counted, number
+from pgdiagnosis.units import counted, number, whole_duration
 from pgherd.history import intent
 from pgherd.history.ledger import Cause, Entry, Origin, RecordedStep
 from pgherd.plan.steps import describe_impact
@@ -84,7 +84,7 @@ def line(step: RecordedStep) -> str:
     alike = f" and {step.alike} like it" if step.alike else ""
     took = f", {step.seconds:g} s" if step.seconds is not None else ""
     stopped = f", no writes for {step.paused:g} s" if step.paused else ""
-    failed = f"; refused at first: {step.failed}" if step.failed else ""
+    failed = f"; the first attempt failed: {step.failed}" if step.failed else ""
     return f"{step.what}{alike}{took}{stopped}{failed}"
 
 
@@ -95,7 +95,7 @@ def outcome(entry: Entry) -> Iterator[str]:
         yield "in progress"
         return
     if entry.ended and any(step.noticeable for step in entry.steps):
-        yield f"it took {(entry.ended - entry.began).total_seconds():.0f} s; {_writes(entry)}"
+        yield f"it took {whole_duration((entry.ended - entry.began).total_seconds())}; {_writes(entry)}"
     elif entry.failed_over:
         yield _writes(entry)
     if entry.waited != 0:
@@ -110,7 +110,7 @@ def outcome(entry: Entry) -> Iterator[str]:
             )
         yield from (f"not in the forecast: {message}" for message in more)
         yield from (f"forecast, but not done yet: {message}" for message in fewer)
-    yield from (f"left waiting: {waiting}" for waiting in entry.waiting)
+    yield from (f"still waiting: {waiting}" for waiting in entry.waiting)
 
 
 def _failover(entry: Entry) -> str:

@@ -55,7 +55,7 @@ def cluster_families(readings: Sequence[Reading]) -> Iterator[Metric]:
     )
     yield _labelled(
         "pgherd_cluster_held_up_sessions",
-        "Most sessions held up beyond the usual in the current incident, by its cause. The cause None is always 0.",
+        "Most sessions delayed beyond the usual in the current incident, by its cause. The cause None is always 0.",
         "cause",
         ((reading.key, reading.held_up.items()) for reading in readings),
     )

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta, tzinfo
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
+from pgdiagnosis.units import whole_duration
 from pgherd.client.recovery.timestamps import RecoveryTime, read_time
 from pgherd.errors import PgherdError
 
@@ -90,12 +91,8 @@ class Clock:
 
 
 def span(length: timedelta) -> str:
-    """A length of time in one unit."""
-    seconds = max(0, int(length.total_seconds()))
-    for size, unit in ((86400, "days"), (3600, "h"), (60, "min")):
-        if seconds >= 2 * size:
-            return f"{seconds // size} {unit}"
-    return f"{seconds} s"
+    """Format a length of time, rounded down to seconds."""
+    return whole_duration(int(length.total_seconds()))
 
 
 def clock_of(zone: str) -> Clock:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -10,7 +11,8 @@ import pytest
 import typer
 from typer.testing import CliRunner
 
-from pgherd.cli.application import GROUP_OF, app, hoisted
+from pgherd.cli.application import app, hoisted
+from pgherd.cli.command_map import GROUP_OF, GROUPS
 from pgherd.cli.failures import guarded
 from pgherd.cli.psql import psql_call
 from pgherd.client.queries import application_name
@@ -88,6 +90,14 @@ def test_each_command_has_a_group_and_the_first_group_fits_a_screen() -> None:
     assert [line.split()[0] for line in lines if line.startswith("  ")] == list(GROUP_OF)[:10]
     assert len(lines) <= 24
     assert max(map(len, lines)) <= 100
+
+
+def test_the_help_has_one_line_for_each_command() -> None:
+    environment = {**os.environ, "COLUMNS": "80", "TERMINAL_WIDTH": "80"}
+    printed = subprocess.check_output([sys.executable, "-m", "pgherd.cli", "--help"], env=environment, text=True)
+    lines = [" ".join(line.strip("│ ").split()) for line in printed.splitlines()]
+    expected = [f"{name} {summary}" for commands in GROUPS.values() for name, summary in commands.items()]
+    assert [line for line in lines if line in expected] == expected
 
 
 def test_the_list_of_commands_is_complete() -> None:

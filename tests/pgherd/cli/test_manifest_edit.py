@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 import pgherd.cli
-from pgherd.cli.application import GROUP_OF
+from pgherd.cli.command_map import GROUP_OF
 from pgherd.kube.call import Call
 from pgherd.kube.resources import POSTGRES_OPERATIONS, POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT

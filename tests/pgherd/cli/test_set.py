@@ -146,4 +146,4 @@ async def test_dropping_a_tenant_needs_a_confirmation(server, capsys):
 async def test_a_dangerous_parameter_is_not_forecast_as_harmless(server, capsys):
     patch = {"spec": {"postgresql": {"parameters": {"synchronous_standby_names": "absent"}}}}
     await change(server.invocation, NAME, patch, ChangeOptions(dry_run=True))
-    assert "but see the warnings" in capsys.readouterr().out
+    assert "but read the warnings below" in capsys.readouterr().out

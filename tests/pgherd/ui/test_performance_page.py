@@ -76,7 +76,7 @@ def test_each_split_has_the_whole_load_and_the_clients_in_the_pooler(split: str)
     *sessions, pool = draw(seen, CLOCK, split).areas
     assert (sum(area.mean for area in sessions), pool.mean, pool.edge[:10]) == (pytest.approx(2), 8, "M0.0 9.09L")
     page = render(seen, split)
-    assert "Not slow: 8 clients waiting in the pooler, and 2 sessions busy or waiting" in page
+    assert "Not slow. Clients waiting in the pooler: 8. Busy or waiting sessions: 2 on average" in page
     assert MARKUP not in page
 
 

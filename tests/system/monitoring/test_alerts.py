@@ -399,7 +399,7 @@ FIRING = {
             own("held_up_sessions", 'cause="IdleTransaction"'): "_x2 40x70",
         },
         3,
-        "shop/acid-a is slow; sessions held up: 40",
+        "shop/acid-a is slow; delayed sessions: 40",
     ),
     "connections": Firing(
         "PostgresConnectionsRunOut",

@@ -96,7 +96,7 @@ class General(OptionSection):
     """
     enable_backup_proof: bool = option(False)
     """Verify each new base backup by restoring it, on `backup_proof_schedule`; manifest `enableBackupProof` wins.
-    Requires pgherd's image. During the check, each cluster needs one extra volume of a member's size.
+    Requires pgherd's image. During this test restore, each cluster needs one extra volume of a member's size.
     """
     backup_proof_schedule: CronText = option("0 5 * * *", schema_default=SAME)
     """Cron schedule, in UTC, for verifying the newest base backup. A backup that is already verified is skipped."""

@@ -34,7 +34,7 @@ class Extension(ApiModel):
     """An image whose files are added to PostgreSQL."""
 
     name: Name
-    """Unique name. If the image has an extension of this name, the check also runs `CREATE EXTENSION`."""
+    """Unique name. If the image has an extension of this name, the image check also runs `CREATE EXTENSION`."""
     image: Image
     """Image with files in `/usr/lib/postgresql/MAJOR/lib` and `/usr/share/postgresql/MAJOR`, as in Debian's packages.
     It can hold several major versions.

@@ -40,7 +40,7 @@ class Tenants(ApiModel):
     namespaces: list[AllowedNamespace]
     """Namespaces whose objects are served, or `*` for all. Removing one releases its databases, and keeps the data."""
     max_per_namespace: UInt32 | None = Field(default=None, alias="maxPerNamespace")
-    """Most databases of one namespace, including released ones. The default is 10."""
+    """Most databases of one namespace, including those whose object was deleted. The default is 10."""
     connection_limit: Annotated[Int32, Field(ge=1)] | None = Field(default=None, alias="connectionLimit")
     """Most connections of each tenant's login. By default there is no limit."""
     extensions: list[str] | None = None

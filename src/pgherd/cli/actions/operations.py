@@ -176,7 +176,9 @@ async def follow(
     session: LightSession, operation: PostgresOperation, results: output.Results = output.UNRECORDED
 ) -> PostgresOperation:
     """Print the progress and return the finished operation. Raises PgherdError with the reason if it fails."""
-    what = "the check" if operation.spec.arguments.get("check") else operation.spec.action
+    what = (
+        f"the {operation.spec.action.lower()} check" if operation.spec.arguments.get("check") else operation.spec.action
+    )
     shown = f"pgherd status {operation.spec.cluster} -n {session.namespace} shows the progress"
     if what in ("Upgrade", "Restore", "Move"):
         shown += f", and kubectl delete pgop {operation.metadata.name} -n {session.namespace} cancels it"

@@ -70,7 +70,7 @@ def _noticed(totals: Totals, *, has_faults: bool = False, is_dangerous: bool = F
     length = f"all steps together take {roughly(totals.seconds)}"
     if has_faults and not noticed:
         return f"the plan is incomplete because of the errors below; {length}"
-    nothing = " nothing of the steps, but see the warnings" if is_dangerous else " nothing"
+    nothing = " nothing of the steps, but read the warnings below" if is_dangerous else " nothing"
     return f"clients notice{f': {noticed}' if noticed else nothing}; {length}"
 
 
@@ -97,14 +97,14 @@ def _print_table(steps: Sequence[PlannedStep], *, everything: bool) -> None:
         rows.append([number, group[0].step + alike, describe_impact(group[0].impact), in_words(seconds)])
     output.table(["#", "STEP", "IMPACT", "ABOUT"], rows)
     if len(rows) < len(steps):
-        output.say(f"a plan with -o wide lists all {len(steps)} steps", style="dim")
+        output.say(f"with -o wide, the plan lists all {len(steps)} steps", style="dim")
 
 
 def _print_without_steps(plan: ClusterPlan) -> None:
     if plan.is_held_back or plan.refused:
         output.say(f"{plan.cluster}: no step is possible")
     elif plan.has_tenants:
-        output.say(f"{plan.cluster}: no steps, except any for its tenants")
+        output.say(f"{plan.cluster}: nothing to do for the cluster. Its PostgresDatabase objects are not previewed")
     elif not plan.ends_deletion_protection:
         output.say(f"{plan.cluster}: nothing to do")
 
@@ -136,7 +136,7 @@ def print_plan(plan: ClusterPlan, options: PlanOptions) -> None:
     for note in plan.notes:
         output.say(f"note        {note}")
     if plan.at_once is not None:
-        output.say(f"with --now nothing waits for a window: {_noticed(plan.at_once)}. {plan.at_once.headline}")
+        output.say(f"with --now, which ignores maintenance windows, {_noticed(plan.at_once)}. {plan.at_once.headline}")
     for blocked in plan.held_back:
         output.say(f"held back   {blocked.what}: {blocked.because}", style="yellow")
     for reason in plan.waits_for if not steps else ():

@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from pgdiagnosis.units import quantity
 from pgherd.api.configuration.compat import displayed
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.configuration.options import all_options
@@ -202,7 +203,8 @@ def _print(plan: ConfigurationPlan, *, reasons: bool) -> None:
         output.say(f"{note}.")
     if limit := plan.clusters_at_a_time:
         output.say(
-            f"at most {limit} clusters at a time (max_updating_clusters); the rollout stops if one stays unhealthy"
+            f"at most {quantity(limit, 'cluster')} at a time (max_updating_clusters); "
+            "the rollout stops if one stays unhealthy"
         )
     if plan.steps:
         output.say()

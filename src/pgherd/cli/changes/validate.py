@@ -16,6 +16,7 @@ import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from pgdiagnosis.units import quantity
 from pgherd.api.manifest.postgresql import subject_of
 from pgherd.cli import output
 from pgherd.cli.failures import FAILED
@@ -130,7 +131,7 @@ def _lines(report: Report) -> list[str]:
     counts = [f"{report.checked} checked"]
     counts += [f"{report.passed_over} of other kinds skipped"] if report.passed_over else []
     errors, warnings = report.count(Severity.ERROR), report.count(Severity.WARNING)
-    counts += [f"{errors} error{'s' * (errors != 1)}", f"{warnings} warning{'s' * (warnings != 1)}"]
+    counts += [quantity(errors, "error"), quantity(warnings, "warning")]
     notes = report.count(Severity.NOTE)
-    counts += [f"{notes} note{'s' * (notes != 1)}"] if notes else []
+    counts += [quantity(notes, "note")] if notes else []
     return [*map(str, report.faults), f"{', '.join(counts)} (settings: {report.configuration})"]

@@ -61,7 +61,7 @@ def require_done(rollouts: Sequence[Rollout], options: WaitOptions) -> None:
     if failed := [one for one in rollouts if one.needs_user]:
         raise PgherdError(_describe(failed))
     if unfinished := [one for one in rollouts if one.state is not RolloutState.DONE]:
-        raise TimedOut(f"not rolled out after {options.timeout:g} s; the operator goes on\n{_describe(unfinished)}")
+        raise TimedOut(f"not rolled out after {options.timeout:g} s; the operator continues\n{_describe(unfinished)}")
 
 
 async def _follow(session: ReadingSession, selection: ClusterSelection, options: WaitOptions) -> list[Rollout]:

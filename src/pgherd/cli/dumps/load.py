@@ -8,6 +8,7 @@ import shlex
 import sys
 from collections.abc import AsyncIterator
 
+from pgdiagnosis.units import quantity
 from pgherd.cli import output
 from pgherd.cli.dumps import files
 from pgherd.cli.dumps.meter import Meter
@@ -45,7 +46,7 @@ async def load(
         meter = Meter(f"loading {database}", size)
         async with conversation(session.kube, pod) as stream:
             result = await _load_with_progress(stream, arguments, content, meter)
-    loaded = f"{_counted(result.tables, 'table')} with {_counted(result.rows, 'row')}"
+    loaded = f"{quantity(result.tables, 'table')} with {quantity(result.rows, 'row')}"
     output.say(f"loaded {loaded} into {database} in {meter.elapsed}, as {result.owner}")
     _show_notes(cluster, database, result)
     output.result(dumps.Loaded(database, result.owner, result.tables, result.rows, result.skipped), form)
@@ -79,7 +80,7 @@ def _show_notes(cluster: Object, database: str, result: LoadState) -> None:
     if role := result.stands_in_for:
         output.note(f"the file ran without the privileges of {role}, which is now a member of {result.owner}")
     for reason, count in result.skipped.items():
-        output.note(f"skipped {_counted(count, 'statement')}: {reason}")
+        output.note(f"skipped {quantity(count, 'statement')}: {reason}")
     if result.unsearched:
         schemas = ", ".join(result.unsearched)
         output.note(f"the search_path lacks {schemas}, so queries must name the schema", style="yellow")
@@ -89,7 +90,3 @@ def _show_notes(cluster: Object, database: str, result: LoadState) -> None:
             added |= {unquoted(schema): {"defaultRoles": False} for schema in result.unsearched}
             fields = [f"preparedDatabases.{database}.schemas.{key}={json.dumps(value)}" for key, value in added.items()]
             output.note(f"To fix: pgherd set {cluster['metadata']['name']} {shlex.join(fields)}")
-
-
-def _counted(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"

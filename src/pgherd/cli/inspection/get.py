@@ -9,6 +9,7 @@ from dataclasses import replace
 from itertools import compress
 from typing import Any
 
+from pgdiagnosis.units import quantity
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
@@ -56,7 +57,7 @@ async def show(invocation: Invocation, selection: ClusterSelection, form: Format
             rows = [[*row, group or "last"] for row, group in zip(rows, groups, strict=True)]
         _table(headers, rows, form)
         for reason, count in _waiting(clusters).items():
-            output.note(f"{count} waiting: {reason}", style="yellow")
+            output.note(f"{quantity(count, 'cluster')} waiting: {reason}", style="yellow")
         if names := [_subject(cluster, everywhere) for cluster in clusters if _has_no_backups(cluster)]:
             output.note(f"no backups, so the volumes have the only copy: {', '.join(names)}", style="yellow")
         for cluster in clusters:

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from functools import partial
 
 from pgdiagnosis.incidents import Incident
-from pgdiagnosis.units import counted, duration
+from pgdiagnosis.units import counted, duration, quantity, whole_duration
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
@@ -118,7 +118,7 @@ def _row(item: Entry | Incident) -> list[str | None]:
     if isinstance(item, Entry):
         title, reason = output.one_line(sentences.title(item)), output.one_line(sentences.reason(item))
         return [_format_time(item.began), title, sentences.impact(item) or None, _took(item), reason]
-    took = "in progress" if item.ongoing else f"{item.until - item.began:.0f} s" if item.sessions else None
+    took = "in progress" if item.ongoing else whole_duration(item.until - item.began) if item.sessions else None
     began = _format_time(datetime.fromtimestamp(item.began, UTC))
     return [began, f"incident on {item.member}", None, took, output.one_line(item.title)]
 
@@ -130,7 +130,7 @@ def _tell_incident(incident: Incident, name: str) -> None:
     lasted = "still in progress" if incident.ongoing else f"it lasted {duration(incident.until - incident.began)}"
     at = f"{datetime.fromtimestamp(incident.middle, UTC).astimezone():%Y-%m-%dT%H:%M:%S}"
     if incident.sessions:
-        output.say(f"    up to {counted(incident.sessions, 'session')} held up; {lasted}")
+        output.say(f"    it delayed up to {counted(incident.sessions, 'session')}; {lasted}")
     output.say(f"    for the evidence, run pgherd slow {name} --at {at}")
     output.say()
 
@@ -170,7 +170,9 @@ def _tell(entry: Entry, name: str) -> None:
             output.say(f"              because {step.why}")
     if quiet:
         when = f"{entry.began.astimezone():%Y-%m-%dT%H:%M:%S}"
-        output.say(f"    {len(quiet)} steps without client impact; pgherd why {name} --at {when} lists them")
+        output.say(
+            f"    {quantity(len(quiet), 'step')} without client impact; pgherd why {name} --at {when} lists them"
+        )
     for line in sentences.outcome(entry):
         output.say(f"    {line}")
     output.say()
@@ -184,4 +186,4 @@ def _took(entry: Entry) -> str | None:
     if state := sentences.state(entry):
         return state
     is_timed = entry.created or any(step.noticeable for step in entry.steps)
-    return f"{max(0, (entry.ended - entry.began).total_seconds()):.0f} s" if entry.ended and is_timed else None
+    return whole_duration((entry.ended - entry.began).total_seconds()) if entry.ended and is_timed else None

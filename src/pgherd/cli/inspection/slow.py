@@ -10,7 +10,7 @@ import msgspec
 from pgdiagnosis.causes import Cause, Change, Fix
 from pgdiagnosis.report import Figures, Report
 from pgdiagnosis.sessions import tree
-from pgdiagnosis.units import counted, duration, number
+from pgdiagnosis.units import duration, number
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
 from pgherd.cli.output import Format
@@ -58,22 +58,20 @@ async def show(invocation: Invocation, name: str, options: SlowOptions) -> None:
         _statements(report)
     else:
         output.note(
-            f"\nanother time: --at 14:05   all statements: --statements   prevention: pgherd advise {name}", "dim"
+            f"\n--at 14:05 explains an earlier time, and --statements lists the heaviest statements.\n"
+            f"To find problems before they slow the database down: pgherd advise {name}",
+            "dim",
         )
 
 
 def headline(seen: Performance) -> str:
-    """Summarize the load in one sentence."""
+    """Summarize the load in one line."""
     report = seen.report
-    usually = "" if report.usual_load is None else f", usually {number(report.usual_load)}"
-    load = f"{number(report.load)} sessions busy or waiting{usually}"
-    if waiting := report.state.pool.waiting:
-        load = f"{counted(waiting, 'client')} waiting in the pooler; {load}"
     if report.incident and report.causes:
         lasted = duration(report.at - report.incident.began)
-        return f"{seen.member} is slow since {_clock(report.incident.began)} ({lasted}): {load}."
-    state = "holds up some sessions" if report.causes else "has recovered" if report.incident else "is not slow"
-    return f"{seen.member} {state} at {_clock(report.at)}: {load}."
+        return f"{seen.member} has been slow since {_clock(report.incident.began)} ({lasted}). {report.describe_load()}"
+    state = "delays some sessions" if report.causes else "has recovered" if report.incident else "is not slow"
+    return f"{seen.member} {state} at {_clock(report.at)}. {report.describe_load()}"
 
 
 def print_fix(fix: Fix) -> None:
@@ -89,10 +87,8 @@ def print_fix(fix: Fix) -> None:
 
 def _cause(rank: int, cause: Cause) -> None:
     output.say()
-    effect = ", an effect of a cause above" if cause.follows else ""
-    output.verbatim(
-        f"{rank}  {cause.title}  ({number(cause.sessions)} held up{effect})", "bold" if cause.follows else "bold red"
-    )
+    notes = "; ".join(filter(None, (cause.describe_delay(), "an effect of a cause above" if cause.follows else "")))
+    output.verbatim(f"{rank}  {cause.title}{notes and f'  ({notes})'}", "bold" if cause.follows else "bold red")
     output.verbatim(f"   {cause.sentence}")
     if cause.statement:
         _field("statement", cause.statement)
@@ -148,7 +144,7 @@ def _statements(report: Report) -> None:
         calls = beside(number(row.now.calls), row.usual, number(usual.calls))
         rows.append([sessions, mean, calls, *map(output.one_line, (row.application, row.text[:STATEMENT_WIDTH]))])
     output.say()
-    output.table(["SESSIONS (USUAL)", "TAKES", "CALLS/S", "APPLICATION", "STATEMENT"], rows)
+    output.table(["SESSIONS (USUAL)", "TIME PER CALL", "CALLS/S", "APPLICATION", "STATEMENT"], rows)
 
 
 def _change(change: Change) -> str:

@@ -90,7 +90,7 @@ def _details(status: ClusterStatus) -> dict[str, str]:
         "WAL disk": fullest({row.name: row.wal_disk for row in status.members}),
     }
     return {
-        "status": "asleep" if status.is_stopped else status.state or "not handled yet",
+        "status": "asleep" if status.is_stopped else status.state or "not yet seen by an operator",
         "now": status.notice,
         "data": status.standby_data,
         "team": status.team,

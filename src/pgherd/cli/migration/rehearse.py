@@ -20,6 +20,7 @@ import msgspec
 from pgdiagnosis.migration.holds import ROWS
 from pgdiagnosis.migration.measurements import Measurements, Record
 from pgdiagnosis.migration.verdicts import JudgedStatement, Lock, Verdict, judge_statements
+from pgdiagnosis.units import quantity
 from pgherd.api.manifest.names import name_of_copy
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation
@@ -165,7 +166,7 @@ def _details(judged: JudgedStatement) -> Iterator[str]:
 
 def _describe_lock(lock: Lock) -> str:
     if lock.blocks == ROWS:
-        rows = f"{lock.rows:,} rows" if lock.rows else "rows"
+        rows = quantity(lock.rows, "row") if lock.rows else "rows"
         return f"locks {rows} of {lock.table} for {lock.seconds:.2f} s"
     return f"blocks {lock.blocks} on {lock.table} for {lock.seconds:.2f} s ({lock.mode})"
 
@@ -175,4 +176,4 @@ def _summary(statements: Sequence[JudgedStatement]) -> str:
     for one in statements:
         counts[one.verdict] += one.calls
     listed = ", ".join(f"{counts[verdict]:,} {verdict}" for verdict in Verdict)
-    return f"{counts.total():,} statement{'' if counts.total() == 1 else 's'}: {listed}"
+    return f"{quantity(counts.total(), 'statement')}: {listed}"

@@ -58,7 +58,9 @@ async def release(invocation: Invocation, name: str, backup: str, form: Format, 
         loss = "If it is older than the retention, it is deleted within a day."
         confirm(f"Release {backup} of {session.namespace}/{name} on {session.server}? {loss}", yes=yes)
         released = await release_backup(session, name, backup)
-    output.result(released, form, lambda _: output.say(f"{backup} is released, and expires like any other backup"))
+    output.result(
+        released, form, lambda _: output.say(f"{backup} is no longer kept, and expires like any other backup")
+    )
 
 
 def _print_cluster(cluster: ClusterBackups) -> None:

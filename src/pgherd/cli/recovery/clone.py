@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
+from pgdiagnosis.units import whole_duration
 from pgherd.api.conditions import ConditionType
 from pgherd.api.duration import parse_duration
 from pgherd.api.manifest.clone import LATEST
@@ -221,20 +222,14 @@ def _preview(manifest: Object, needed: RestoreCost | None) -> None:
     output.note(f"it has one member and a volume of {manifest['spec']['volume']['size']}; {sessions}")
     if needed is not None:
         output.note(
-            f"the restore reads {readable(needed.stored)} of backup and replays {_span(needed.replayed)} of WAL"
+            f"the restore reads {readable(needed.stored)} of backup"
+            f" and replays {whole_duration(needed.replayed.total_seconds())} of WAL"
         )
     if needed is not None and needed.seconds is not None:
         output.note(
-            f"the test restore of this backup took {_span(timedelta(seconds=needed.seconds))}; starting the pod and"
+            f"the test restore of this backup took {whole_duration(needed.seconds)}; starting the pod and"
             " replaying WAL add to that"
         )
-
-
-def _span(length: timedelta) -> str:
-    seconds = int(length.total_seconds())
-    if seconds < 120:
-        return f"{seconds} s"
-    return f"{seconds // 60} min" if seconds < 7200 else f"{seconds / 3600:.1f} h"
 
 
 async def _is_open(session: Session, name: str, may_write: bool) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from pgdiagnosis.units import quantity
 from pgherd.cli import output
 from pgherd.client.transfers.state import State
 from pgjobs.differences import Difference, unaccepted
@@ -15,7 +16,7 @@ def print_reported(state: State, then: str = "") -> bool:
     accepted = state.request.accepted
     blocking = print_all(found, accepted, f"{state.command} {{}} {then}".strip())
     if (more := state.reported.unaccepted - len(blocking)) > 0:
-        output.say(f"{more} more differences need acceptance. They are listed once these are fixed or accepted.")
+        output.say(f"{quantity(more, 'more difference')} will be listed once these are fixed or accepted.")
     return bool(blocking)
 
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 
 import msgspec
 
+from pgdiagnosis.units import quantity
 from pgherd.client.queries import json_values
 from pgherd.client.session import Session
 from pgherd.client.views.members import Members
@@ -120,6 +121,8 @@ async def read_privileges(session: Session, members: Members, first: str = "") -
     names = msgspec.json.decode(listed, type=list[str])
     chosen = sorted(names, key=lambda name: name != first)[:MOST_DATABASES]
     if len(names) > len(chosen):
-        session.unread.add(f"privileges in {len(names) - len(chosen)} more databases", "choose one to see them")
+        session.unread.add(
+            f"privileges in {quantity(len(names) - len(chosen), 'more database')}", "choose one to see them"
+        )
     access = await asyncio.gather(*map(read, sorted(chosen)))
     return Privileges(msgspec.json.decode(roles, type=list[Role]), names, [one for one in access if one is not None])

@@ -171,7 +171,7 @@ class _Register:
     def _count(self, namespace: str) -> None:
         limit = self._offer.consent.limit
         if self._used[namespace] >= limit:
-            problem = f"namespace {namespace} has reached its limit of {limit}, which includes released databases"
+            problem = f"namespace {namespace} has reached its limit of {limit}, counting databases without an object"
             fix = f"{self._offer.its_owner} must raise spec.tenants.maxPerNamespace, or drop one with spec.removal"
             raise Refusal(TenantReason.LIMIT_REACHED, problem, fix)
         self._used[namespace] += 1

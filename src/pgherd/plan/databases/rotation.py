@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 
+from pgdiagnosis.units import quantity
 from pgherd.desired.context import Credential, NextLogin
 from pgherd.desired.databases.client_certificates import certificate_roles
 from pgherd.desired.databases.connection_keys import key_changes
@@ -143,7 +144,7 @@ def _set_date(cluster: Cluster, secret: RoleSecret, credential: Credential) -> I
     latest, date = cluster.now + interval(cluster.context), parse_time(credential.next_rotation)
     if date is None or date > latest:
         yield PatchObject(
-            reason=f"passwords are changed every {interval(cluster.context).days} days",
+            reason=f"passwords are changed every {quantity(interval(cluster.context).days, 'day')}",
             kind="Secret",
             namespace=secret.namespace,
             name=secret.name,

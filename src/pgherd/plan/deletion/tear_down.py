@@ -25,6 +25,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 
+from pgdiagnosis.units import quantity
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.context import Context
@@ -188,7 +189,9 @@ def _next_group(observed: Observed, config: OperatorConfiguration, now: datetime
                 is_leader = kind == "Pod" and observed.leader is not None and observed.leader.name == view.metadata.name
                 waits = tuple(await_consumers(observed, now)) if is_leader else ()
                 yield from waits or (_with_keys(observed, _delete(kind, view, group)),)
-            yield Wait(reason=f"{len(views)} objects are being deleted", seconds=RECHECK)
+            yield Wait(
+                reason=f"{quantity(len(views), 'object')} {'are' if views[1:] else 'is'} being deleted", seconds=RECHECK
+            )
             return
 
 

@@ -15,7 +15,7 @@ from pgjobs.keys import CHECK_OVERRIDE, CHECK_RESULT
 
 _DISMISS = (
     f"to dismiss this, remove the annotation {CHECK_RESULT}; "
-    f"to make later changes wait for their check, set the annotation {CHECK_OVERRIDE}={REQUIRE}"
+    f"to make later changes wait for the image check, set the annotation {CHECK_OVERRIDE}={REQUIRE}"
 )
 
 
@@ -26,11 +26,13 @@ def check_image(observed: Observed, ctx: Context) -> Iterator[FieldVerdict]:
         fault = Fault("the last check of the pod template", check.record.unchecked, _DISMISS)
         yield FieldVerdict(Outcome.UNTRIED, fault, scope=Scope.TEMPLATE)
     if check.outcome is template_check.Outcome.REFUSED:
-        problem = "may sort text differently, and cannot be checked" if check.record.is_untried else "failed the check"
+        problem = (
+            "may sort text differently, and cannot be checked" if check.record.is_untried else "failed the image check"
+        )
         fault = Fault(changes, f"{problem}: {check.record.refused.rstrip('.')}")
         yield FieldVerdict(Outcome.REFUSED, fault, _running_software(observed, ctx), Scope.TEMPLATE)
     elif check.outcome is not template_check.Outcome.CLEAR:
-        fault = Fault(changes, "waits for its check")
+        fault = Fault(changes, "waits for the image check")
         yield FieldVerdict(Outcome.PENDING, fault, _running_software(observed, ctx), Scope.TEMPLATE)
 
 

@@ -37,6 +37,6 @@ def without_trial(
             fault = Fault(path, one.problem, one.fix)
             yield FieldVerdict(Outcome.REFUSED, fault, running, digest=digest, delays_rollout=one.delays_rollout)
     elif obstacle.kind is ObstacleKind.TRANSIENT and waited < PATIENCE.total_seconds():
-        yield replace(untried, outcome=Outcome.PENDING, waits_for=f"{field} waits for its trial: {obstacle.reason}")
+        yield replace(untried, outcome=Outcome.PENDING, waits_for=f"{field} cannot be tried yet: {obstacle.reason}")
     else:
         yield untried

@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from datetime import datetime, timedelta
 
+from pgdiagnosis.units import quantity
 from pgherd.api.operation import Phase
 from pgherd.facts.objects.operations import PostgresOperation
 from pgherd.fields.operation_stages import Stage, stage_of
@@ -80,7 +81,9 @@ def _within_limit(cluster: Cluster, operation: PostgresOperation, stage: Stage, 
     if not is_stalled and not (progress.has_lost_member and _is_cure_requested(cluster, stage)):
         return progress
     minutes = stage.limit // timedelta(minutes=1)
-    return progress.when_stalled or failed(f"there was no progress for {minutes} minutes: {progress.message}")
+    return progress.when_stalled or failed(
+        f"there was no progress for {quantity(minutes, 'minute')}: {progress.message}"
+    )
 
 
 def _is_cure_requested(cluster: Cluster, stage: Stage) -> bool:

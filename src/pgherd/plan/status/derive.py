@@ -13,6 +13,7 @@ from typing import Any
 
 import msgspec
 
+from pgdiagnosis.units import quantity
 from pgherd.api.conditions import ClusterStatus, ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.api.types import END_OF_LIFE_VERSIONS
@@ -333,7 +334,7 @@ def _copying(facts: StatusFacts) -> str:
     if waiting := recovery_wait(facts.observed):
         return waiting
     names = [one.name for one in facts.observed.instances if one.member is not None and one.member.copying]
-    return "" if facts.created or not names else f"{', '.join(names)} copies the data"
+    return "" if facts.created or not names else f"{', '.join(names)} {'copy' if names[1:] else 'copies'} the data"
 
 
 def _switching(observed: Observed) -> str:
@@ -366,7 +367,7 @@ def _progressing(facts: StatusFacts) -> DerivedCondition:
         return _blocked(facts)
     if effects := plan.effects:
         steps = list(dict.fromkeys(step.describe() for step in effects))
-        more = [f"and {len(steps) - LISTED_STEPS} more steps"] if len(steps) > LISTED_STEPS else []
+        more = [f"and {quantity(len(steps) - LISTED_STEPS, 'more step')}"] if len(steps) > LISTED_STEPS else []
         return DerivedCondition(kind, True, reason, "; ".join((*steps[:LISTED_STEPS], *more)))
     if copying := _copying(facts):
         return DerivedCondition(kind, True, reason, copying)
@@ -436,7 +437,9 @@ def _malfunctions(facts: StatusFacts, now: datetime) -> DerivedCondition:
         return DerivedCondition(kind, None, Reason.UNKNOWN, f"the state of the members is {facts.observed.patroni}")
     unhealthy += filter(None, (_several_primaries(facts.observed),))
     if facts.missing:
-        unhealthy.append(f"{facts.missing} of {facts.desired} members do not exist")
+        unhealthy.append(
+            f"{facts.missing} of {facts.desired} members {'does' if facts.missing == 1 else 'do'} not exist"
+        )
         unhealthy += filter(None, (why_missing(facts.observed),))
     poolers = list(pooler_problems(facts, now))
     if unhealthy and (facts.created or troubled):

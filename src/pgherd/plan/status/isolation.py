@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from pgdiagnosis.units import quantity
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.facts.databases.replication import DATABASES_SHOWN, JOB_SWITCHES, DisabledSubscription, Replication
@@ -58,7 +59,7 @@ def _remote_access(disabled: Mapping[str, DisabledAccess]) -> Iterator[str]:
         )
     if len(disabled) > DATABASES_SHOWN:
         others = len(disabled) - DATABASES_SHOWN
-        yield f"foreign tables or dblink are disabled in up to {others} more databases, which the pod's log names"
+        yield f"foreign tables or dblink are disabled in up to {quantity(others, 'more database')}; see the pod's log"
 
 
 def _subscriptions(disabled: Sequence[DisabledSubscription]) -> Iterator[str]:

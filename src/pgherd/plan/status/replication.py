@@ -85,7 +85,7 @@ def _verdicts(facts: StatusFacts, leader: Member) -> Iterator[DerivedCondition]:
     if leader.role is MemberRole.LEADER and not replication_fault(leader):
         yield from _lacking_synchronous(facts)
     if facts.missing:
-        yield _unknown(f"{facts.missing} of {facts.desired} members do not exist")
+        yield _unknown(f"{facts.missing} of {facts.desired} members {'does' if facts.missing == 1 else 'do'} not exist")
 
 
 def _of_member(facts: StatusFacts, instance: Instance) -> DerivedCondition | None:

@@ -26,7 +26,9 @@ def responsiveness_conditions(observed: Observed, now: datetime) -> Sequence[Der
         message = f"{killed} (OOMKilled). For the fix, run pgherd slow {observed.key.name}"
         return (DerivedCondition(ConditionType.RESPONSIVE, False, Reason.OUT_OF_MEMORY, message),)
     reports = {instance.name: report for instance in observed.instances if (report := slowness(instance.member))}
-    incidents = [f"{name} is slow since {one.since}: {one.title}" for name, one in reports.items() if one.sessions]
+    incidents = [
+        f"{name} has been slow since {one.since}: {one.title}" for name, one in reports.items() if one.sessions
+    ]
     if incidents:
         message = f"{'; '.join(incidents)}. For the fix, run pgherd slow {observed.key.name}"
         return (DerivedCondition(ConditionType.RESPONSIVE, False, Reason.SLOW, message),)

@@ -30,7 +30,7 @@ from pgherd.plan.tenants.hold import Hold, hold_of
 from pgjobs.keys import TENANTS_REVIEWED
 from pgjobs.values import format_time
 
-_REASON = "its tenant is released, and spec.removal applies"
+_REASON = "no PostgresDatabase owns it any longer, and spec.removal applies"
 
 
 def list_tenants(
@@ -142,11 +142,11 @@ def _doubt(request: DatabaseRequest | Unknown | None, pair: Pair) -> str:
         fix = "delete the object, or remove its namespace from spec.tenants.namespaces"
         return f"its object names {request.cluster}, which may have had this data. To release it: {fix}"
     if own is not None and own.is_standby:
-        return "an object of this standby's source may hold it"
+        return "an object of this standby's source may own it"
     if own is None or not isinstance(own.past, Past):
-        return "Patroni's configuration was not read, so another cluster may hold it"
+        return "Patroni's configuration was not read, so another cluster may own it"
     fix = f"annotate this cluster with {TENANTS_REVIEWED}={own.past.turn}"
-    return f"an object of this cluster's previous source may hold it. If none does: {fix}"
+    return f"an object of this cluster's previous source may own it. If none does: {fix}"
 
 
 def removal_steps(
@@ -158,7 +158,7 @@ def removal_steps(
         return
     is_disabled = policy.roles in (DISABLE, DROP) if policy.roles else not keeps_login
     if is_disabled and ownership.roles[record.role].can_log_in:
-        reason = "its tenant is released"
+        reason = "no PostgresDatabase owns its database any longer"
         yield AlterRole(reason=reason, role=record.role, flags=("NOLOGIN",), method=offer.password_method)
     if database is None:
         if policy.roles == DROP:

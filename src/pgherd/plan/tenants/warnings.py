@@ -69,5 +69,5 @@ def _destructions(observed: Observed, ctx: Context) -> Iterator[FieldWarning]:
     if catalogs is not None:
         owners = {name: str(record.owner) for name, record in catalogs.tenant_databases.items()}
     for name in sorted(owners.keys() & (removal.destroy_data_of or ())):
-        problem = f"drops {name} with all its data, at once unless PostgresDatabase {owners[name]} still holds it"
+        problem = f"drops {name} with all its data, at once unless PostgresDatabase {owners[name]} still owns it"
         yield FieldWarning(DESTROYS_TENANT, Fault("spec.removal.destroyDataOf", problem, "remove the entry to keep it"))

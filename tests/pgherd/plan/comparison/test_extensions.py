@@ -61,7 +61,7 @@ def test_a_failed_check_changes_nothing_until_the_manifest_is_corrected() -> Non
     assert check(made, {"terminated": {"exitCode": 1, "message": "no files for PostgreSQL 18"}}) == ["copy"]
     noted, held = told(made)
     assert noted == NOTE
-    assert held.startswith(f"{HELD}spec.extensions failed the check: no files for PostgreSQL 18. To fix: correct")
+    assert held.startswith(f"{HELD}spec.extensions failed the image check: no files for PostgreSQL 18. To fix: correct")
     assert plan_cluster(made.cluster).blocked[0].alarm
     made.manifest = world({"extensions": [{"name": "pg_ivm", "image": "ivm:2"}]}).manifest
     assert told(made) == [DELETE, CHECK, CHECKING]

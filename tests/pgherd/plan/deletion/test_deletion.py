@@ -33,7 +33,7 @@ STATE = [
 ]
 CONSENT = {"persistent_volume_claim_retention_policy": {"when_deleted": "delete"}}
 """Lets a deletion destroy the last copy. ``test_only_copy.py`` has the other cases."""
-WAY_OUT = "wait ({} objects are being deleted)"
+WAY_OUT = "wait ({} being deleted)"
 
 
 def world(*members: Any, without: Sequence[str] = (), extra: Any = (), **metadata: Any) -> Observed:
@@ -66,7 +66,7 @@ def drop(seen: Observed, told: Sequence[str]) -> Observed:
 def test_requested_operations_are_deleted_first() -> None:
     """Otherwise a new cluster with this name would continue it, and might roll back to data that it never had."""
     returns = operation("Revert", status={"phase": "Running", "startTime": "2026-03-02T11:59:50Z"})
-    assert deletion(world(extra=[returns])) == ["delete PostgresOperation/wish", WAY_OUT.format(1)]
+    assert deletion(world(extra=[returns])) == ["delete PostgresOperation/wish", WAY_OUT.format("1 object is")]
 
 
 def test_groups_in_order() -> None:
@@ -81,27 +81,27 @@ def test_groups_in_order() -> None:
             break
     user = "acid-demo.credentials.postgresql.acid.zalan.do"
     assert told == [
-        ["delete StatefulSet/acid-demo", WAY_OUT.format(1)],
-        ["delete Pod/acid-demo-1", WAY_OUT.format(2)],
-        ["delete Pod/acid-demo-0", WAY_OUT.format(1)],
+        ["delete StatefulSet/acid-demo", WAY_OUT.format("1 object is")],
+        ["delete Pod/acid-demo-1", WAY_OUT.format("2 objects are")],
+        ["delete Pod/acid-demo-0", WAY_OUT.format("1 object is")],
         [
             "delete PersistentVolumeClaim/pgdata-acid-demo-0",
             "delete PersistentVolumeClaim/pgdata-acid-demo-1",
             "delete PersistentVolumeClaim/pgdata-acid-demo-4",
-            WAY_OUT.format(3),
+            WAY_OUT.format("3 objects are"),
         ],
-        [f"delete Secret/postgres.{user}", f"delete Secret/standby.{user}", WAY_OUT.format(2)],
+        [f"delete Secret/postgres.{user}", f"delete Secret/standby.{user}", WAY_OUT.format("2 objects are")],
         [
             "delete PodDisruptionBudget/postgres-acid-demo-pdb",
             "delete PodDisruptionBudget/postgres-acid-demo-critical-op-pdb",
-            WAY_OUT.format(2),
+            WAY_OUT.format("2 objects are"),
         ],
         [
             "delete Service/acid-demo",
             "delete Service/acid-demo-repl",
             "delete ConfigMap/acid-demo-config",
             "delete ConfigMap/acid-demo-leader",
-            WAY_OUT.format(4),
+            WAY_OUT.format("4 objects are"),
         ],
         ["remove the finalizer on postgresql/acid-demo (all children are gone)"],
     ]
@@ -115,15 +115,15 @@ def test_pods_outlive_their_statefulset_until_their_own_step() -> None:
 
 def test_terminating_objects_are_awaited() -> None:
     seen = world(TERMINATING, TERMINATING, without=["StatefulSet/acid-demo"])
-    assert deletion(seen) == [WAY_OUT.format(2)]
+    assert deletion(seen) == [WAY_OUT.format("2 objects are")]
 
 
 PODS_NEXT = {"without": ["StatefulSet/acid-demo"]}
 
 
 def test_the_leader_is_deleted_after_the_others() -> None:
-    assert deletion(world(LEADER, TERMINATING, **PODS_NEXT)) == [WAY_OUT.format(2)]
-    assert deletion(world(LEADER, **PODS_NEXT)) == ["delete Pod/acid-demo-0", WAY_OUT.format(1)]
+    assert deletion(world(LEADER, TERMINATING, **PODS_NEXT)) == [WAY_OUT.format("2 objects are")]
+    assert deletion(world(LEADER, **PODS_NEXT)) == ["delete Pod/acid-demo-0", WAY_OUT.format("1 object is")]
 
 
 def test_a_pod_that_hangs_is_not_awaited_forever() -> None:
@@ -135,7 +135,7 @@ def test_a_pod_that_hangs_is_not_awaited_forever() -> None:
 
 def test_without_patroni_the_label_identifies_the_leader() -> None:
     seen = observed([REPLICA, LEADER], metadata=deleted(), patroni="no answer", **PODS_NEXT)
-    assert deletion(seen) == ["delete Pod/acid-demo-0", WAY_OUT.format(2)]
+    assert deletion(seen) == ["delete Pod/acid-demo-0", WAY_OUT.format("2 objects are")]
 
 
 def test_claims_and_secrets_stay_if_configured() -> None:
@@ -218,7 +218,7 @@ def test_protection(annotations: dict[str, str], why: str, gone: bool) -> None:
 
 def test_protection_met() -> None:
     met = deleted(**{"delete-date": "2026-03-02", "delete-clustername": "acid-demo"})
-    assert deletion(world(**met), **PROTECTED) == ["delete StatefulSet/acid-demo", WAY_OUT.format(1)]
+    assert deletion(world(**met), **PROTECTED) == ["delete StatefulSet/acid-demo", WAY_OUT.format("1 object is")]
 
 
 def test_a_foreign_finalizer_is_awaited() -> None:
@@ -227,7 +227,7 @@ def test_a_foreign_finalizer_is_awaited() -> None:
     seen = world(**going)
     assert is_deleting(seen)
     assert deletion(seen) == []
-    assert deletion(seen, gone=True) == ["delete StatefulSet/acid-demo", WAY_OUT.format(1)]
+    assert deletion(seen, gone=True) == ["delete StatefulSet/acid-demo", WAY_OUT.format("1 object is")]
 
 
 def test_a_resource_that_is_gone_has_no_finalizer_to_remove() -> None:

@@ -122,7 +122,7 @@ async def test_a_transient_error_delays_a_change_for_a_limited_time(kube: Kube, 
     for later in (timedelta(), PATIENCE / 2):
         waiting = await edit.pass_after_restart(kube, later)
         assert outcomes(waiting) == {Outcome.PENDING}
-        assert any("waits for its trial" in step.reason for step in plan_cluster(waiting).steps)
+        assert any("cannot be tried yet" in step.reason for step in plan_cluster(waiting).steps)
     applied = await edit.pass_after_restart(kube, PATIENCE)
     assert waiting.statefulset != applied.statefulset == edit.cluster().statefulset
     assert "CheckIncomplete" in warnings(applied)

@@ -126,7 +126,7 @@ def test_a_refused_image_changes_nothing(state: dict[str, Any], reason: str) -> 
     check(made, state)
     note(made)
     (held,) = told(made)
-    assert held.startswith(f"{HELD}the image new:2 failed the check: {reason}")
+    assert held.startswith(f"{HELD}the image new:2 failed the image check: {reason}")
     assert plan_cluster(made.cluster).blocked[0].alarm
     assert plan_cluster(made.cluster).blocked[0].needs_user
     assert image(made) == "old:1"
@@ -307,7 +307,7 @@ def test_the_only_member_keeps_running_with_an_option_that_it_cannot_use(options
     check(made, {"terminated": {"exitCode": 1, "message": "it cannot be used"}})
     note(made)
     assert effects(plan_cluster(made.cluster)) == []
-    assert "failed the check: it cannot be used. To fix" in told(made)[0]
+    assert "failed the image check: it cannot be used. To fix" in told(made)[0]
 
 
 def test_an_upgrade_waits_for_the_check_but_not_for_a_refused_image() -> None:

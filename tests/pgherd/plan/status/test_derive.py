@@ -98,7 +98,7 @@ def test_a_member_that_becomes_unhealthy_is_not_an_update() -> None:
         "Stalled": f"Unknown Failing: acid-demo-1 is not healthy ({trouble})",
     }
     assert conditions(LEADER, ABSENT, spec={"numberOfInstances": 2})["Degraded"] == (
-        "True MembersUnhealthy: 1 of 2 members do not exist"
+        "True MembersUnhealthy: 1 of 2 members does not exist"
     )
 
 

@@ -189,7 +189,7 @@ def test_a_change_that_cannot_be_carried_out_fails(life: Life) -> None:
     assert life.hold("volumes", shrink) == "Running Reconciling Progressing"
     assert life.hold("volumes", shrink, after=60) == "Running Stalled Degraded"
     life.generation = 3
-    refused = Blocked("the new pod template", "the image failed the check", alarm=True)
+    refused = Blocked("the new pod template", "the image failed the image check", alarm=True)
     assert life.hold("template check", refused) == "UpdateFailed Stalled Degraded"
     assert life.hold("template check", refused, after=15) == "UpdateFailed Stalled Degraded"
     assert life.hold("volumes", shrink) == "Running Reconciling Progressing", "the next problem gets its own time"
@@ -260,7 +260,7 @@ def test_a_failure_ends_if_the_new_cluster_is_to_have_no_members() -> None:
 
 
 def test_a_failed_change_of_the_operators_configuration_is_stalled(life: Life) -> None:
-    refused = Blocked("the new pod template", "the image failed the check", alarm=True, needs_user=True)
+    refused = Blocked("the new pod template", "the image failed the image check", alarm=True, needs_user=True)
     assert life.hold("template check", refused) == "SyncFailed Stalled Degraded"
     assert told(life.status)["RolledOut"] == f"False Blocked: {refused}"
     assert life.see(LEADER, REPLICA) == HEALTHY

@@ -259,7 +259,7 @@ def test_an_incident_on_any_member_is_reported() -> None:
     assert "Responsive" not in conditions(LEADER, REPLICA)
     assert conditions(calm, REPLICA)["Responsive"] == "True AsUsual"
     assert conditions(calm, REPLICA.but(tags={"slow": incident}))["Responsive"] == (
-        "False Slow: acid-demo-1 is slow since 2026-03-02T11:58:00Z: the disk is slow. "
+        "False Slow: acid-demo-1 has been slow since 2026-03-02T11:58:00Z: the disk is slow. "
         "For the fix, run pgherd slow acid-demo"
     )
 

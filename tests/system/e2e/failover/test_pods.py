@@ -53,7 +53,7 @@ def test_image_that_cannot_be_pulled(two: Cluster) -> None:
     with Writer(two) as writer:
         writer.progress()
         two.change(dockerImage="registry.invalid/pgherd/postgres:absent")
-        eventually(lambda: "absent failed the check" in two.condition("Progressing").get("message", ""), "held")
+        eventually(lambda: "absent failed the image check" in two.condition("Progressing").get("message", ""), "held")
         assert two.uids() == uids
         two.annotate(CHECK_OVERRIDE, re.findall(r"skip-\w+", two.condition("Progressing")["message"])[0])
         eventually(

@@ -54,7 +54,7 @@ def test_a_configuration_rolls_out_through_the_fleet(place: Platform) -> None:
     [second] = [cluster for cluster in clusters if cluster is not first]
     eventually(lambda: second.condition("Progressing").get("reason") == "OthersFirst", "the other one waits")
     before = second.uids()
-    assert "1 waiting: other clusters roll out the operator change first" in listed(place)
+    assert "1 cluster waiting: other clusters roll out the operator change first" in listed(place)
     template = json.dumps(place.api.get(f"{place.apps}/statefulsets/{second.name}")["spec"]["template"])
     assert "missing.invalid" not in template, "a pod that dies comes back as it was"
 

@@ -37,7 +37,9 @@ def test_a_deletion_and_a_failed_image_are_not_nothing_to_do(tmp_path: Path) -> 
         assert "may delete  PersistentVolumeClaim/pgdata-acid-shop-0" in pruned.stdout
 
         place.settings(docker_image="absent.invalid/postgres:1")
-        eventually(lambda: "failed the check" in cluster.condition("Progressing").get("message", ""), "it is held back")
+        eventually(
+            lambda: "failed the image check" in cluster.condition("Progressing").get("message", ""), "it is held back"
+        )
         held = eventually(lambda: (one := pgherd("plan", "-A")).returncode and one, "the plan fails")
         assert (held.returncode, "changes are held back for" in held.stderr) == (1, True)
         assert "acid-shop: no step is possible" in held.stdout

@@ -44,9 +44,9 @@ def test_an_image_is_tried_against_the_data(shared: Platform, new_cluster: Calla
         session.execute("CREATE EXTENSION seg; UPDATE pg_extension SET extversion = '9.9' WHERE extname = 'seg'")
     before, reason = member(cluster), "database shop needs the extension seg 9.9, but the image has 1.4"
     cluster.change(dockerImage="absent.invalid/postgres:1")
-    held(cluster, "the image absent.invalid/postgres:1 failed the check")
+    held(cluster, "the image absent.invalid/postgres:1 failed the image check")
     cluster.change(dockerImage=f"{IMAGE}-2")
-    held(cluster, f"the image {IMAGE}-2 failed the check: {reason}")
+    held(cluster, f"the image {IMAGE}-2 failed the image check: {reason}")
     assert reason in subprocess.run(command(shared, "plan", cluster.name), capture_output=True, text=True).stdout
     eventually(lambda: reason in str(shared.api.get(f"{cluster.core}/events")), "an event has the reason")
     assert member(cluster) == before
@@ -83,7 +83,7 @@ def test_an_image_reads_the_archive_with_the_key_from_a_secret() -> None:
         sound = part.read_bytes()
         part.write_bytes(sound[:50_000] + bytes(100) + sound[50_100:])
         cluster.change(dockerImage=f"{IMAGE}-2")
-        held(cluster, "failed the check: the image cannot read the archive: basebackups_005")
+        held(cluster, "failed the image check: the image cannot read the archive: basebackups_005")
         part.write_bytes(sound)
         (failed,) = (name for name in cluster.children("pods") if "-check-" in name)
         place.api.call("DELETE", f"{cluster.core}/pods/{failed}")
@@ -100,7 +100,7 @@ def test_the_only_member_keeps_running_with_an_option_that_its_image_refuses() -
         before = member(cluster)
         with Writer(cluster) as writer:
             place.settings(teams_api={"pam_configuration": "wrong"})
-            held(cluster, "PAM_OAUTH2 failed the check: PAM_OAUTH2: needs an https URL")
+            held(cluster, "PAM_OAUTH2 failed the image check: PAM_OAUTH2: needs an https URL")
             writer.progress()
             assert (cluster.ask("SELECT 1"), cluster.condition("Ready")["status"]) == (1, "True")
             place.settings(teams_api={"pam_configuration": None})

@@ -188,8 +188,10 @@ def _in_the_databases() -> Iterator[Mistake]:
 
 
 def _in_the_pods() -> Iterator[Mistake]:
-    yield Mistake("image", {"dockerImage": "pgherd/postgers:18"}, "failed the check")
-    yield Mistake("extension-image", {"extensions[0].image": "pgherd/pg-imv:1"}, "failed the check", beside=EXTENSION)
+    yield Mistake("image", {"dockerImage": "pgherd/postgers:18"}, "failed the image check")
+    yield Mistake(
+        "extension-image", {"extensions[0].image": "pgherd/pg-imv:1"}, "failed the image check", beside=EXTENSION
+    )
     yield Mistake("env-key", {"env[0]": MISSING_VALUE})
     yield Mistake("env-from", {"envFrom[0]": {"configMapRef": {"name": "absent"}}})
     yield Mistake("env-port", {"env[0]": {"name": "PGPORT", "value": "5433"}}, "PGPORT")
