@@ -34,7 +34,7 @@ from tests.support.kube.api_client import eventually
 from tests.support.platform.clusters import Cluster
 from tests.support.platform.production_site import BUCKET, NAME, ROOT, STATE, Relay, kubernetes, process_of, run, site
 from tests.support.stores.object_stores import Servers
-from tests.system.update_trial import OWNER, PREVIOUS, previous_checkout, rows
+from tests.system.update_drill import OWNER, PREVIOUS, previous_checkout, rows
 
 HOME = STATE / "benchmark"
 REST, IDLE = 15, 60

@@ -3,7 +3,7 @@
 # MAJORS selects the PostgreSQL versions, and POSTGRESQL_SOURCE their origin: auto, pgdg, debian or wheels. The sources
 # pgdg and debian appear in the tag. So do PREVIEWS, which adds versions before their final release, and an ARCHITECTURE
 # (amd64, arm64) other than this machine's, which needs emulation.
-# Only wheels, which is for trials, includes versions that lack security fixes.
+# Only wheels, which is not for production, includes versions that lack security fixes.
 # NO_CACHE=1 fetches the newest packages. PGDG_MIRROR replaces the address of pgdg, and the file PGDG_KEY its key.
 # EARLIER_IMAGE names a database image whose TimescaleDB libraries the new one keeps.
 # Each image is also saved as build/images/NAME.tar, for machines without a registry, and is loaded into a running

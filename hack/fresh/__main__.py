@@ -18,7 +18,7 @@ from typing import IO
 
 from debian_root import CHECKOUT, RELEASES, DebianRoot
 
-STEPS = ("up", "wheel", "test", "git", "trial")
+STEPS = ("up", "wheel", "test", "git", "kubernetes")
 """Steps that install packages come last, so that they cannot hide a missing prerequisite of the others."""
 LOGS = CHECKOUT / "build/fresh"
 SHOWN_LINES = 30

@@ -27,8 +27,8 @@ step_git() {
     as_user serve_from_git
 }
 
-# The trial of docs/production.md, with only its smallest image. Both commands install their own packages.
-step_trial() {
+# The test Kubernetes of docs/production.md, with only its smallest image. Both commands install their own packages.
+step_kubernetes() {
     unpack /root/pgherd
     cd /root/pgherd
     # The folder's name keeps the control groups apart from those of other clusters on this machine.
@@ -40,8 +40,8 @@ step_trial() {
     make kubernetes
     images/build.sh pooler
     image=$(buildah images --format '{{.Name}}:{{.Tag}}' | grep -v ^docker.io | grep /pgherd/pooler:)
-    python3 hack/kubernetes enter kubectl run trial --image "$image" --restart Never --command -- true
-    python3 hack/kubernetes enter kubectl wait pod/trial --for 'jsonpath={.status.phase}=Succeeded' --timeout 2m
+    python3 hack/kubernetes enter kubectl run first --image "$image" --restart Never --command -- true
+    python3 hack/kubernetes enter kubectl wait pod/first --for 'jsonpath={.status.phase}=Succeeded' --timeout 2m
     make kubernetes-down
 }
 

@@ -145,13 +145,13 @@ def test_clusters() -> None:
     """Restore, import and upgrade with each server of the built archives, on a Kubernetes of this machine."""
     for image in selected(("operator", "pooler", "postgres")):
         _require_build(image, NATIVE)
-        # The trial loads the archives from where `make images` puts them.
+        # The drill loads the archives from where `make images` puts them.
         link = ROOT / f"build/images/{image}.tar"
         link.parent.mkdir(exist_ok=True)
         link.unlink(missing_ok=True)
         link.symlink_to(image.file(NATIVE, "tar"))
     majors = sorted(settings()["MAJORS"].split(), key=int)
-    run(sys.executable, "-m", "tests.system.server_trial", *majors, PGHERD_POSTGRES_IMAGE=Image("postgres").local)
+    run(sys.executable, "-m", "tests.system.server_drill", *majors, PGHERD_POSTGRES_IMAGE=Image("postgres").local)
 
 
 def push(*names: str) -> None:

@@ -35,7 +35,7 @@ MIRROR_KEY = Path("/etc/apt/keyrings/pgdg-mirror.asc")
 PGDG_LIST = Path("/etc/apt/sources.list.d/pgdg.list")
 CURRENT_PINS = ("13",)
 """The majors whose pinned build has all known fixes. A test compares this with the pins."""
-TRIAL = "For a trial, POSTGRESQL_SOURCE=wheels takes builds that lack security fixes."
+FOR_EVALUATION = "For evaluation, POSTGRESQL_SOURCE=wheels takes builds that lack security fixes."
 NEW_CLUSTERS = Path("/etc/postgresql-common/createcluster.conf")
 PREFERENCES = Path("/etc/apt/preferences.d/libpq")
 # In addition to the wheels' own dependencies.
@@ -69,7 +69,7 @@ def install(source: str, majors: list[str], *, preview: bool = False) -> None:
             origins.servers[major] = install_server(major, preview=preview) if offered or preview else PINNED
         RELEASE_LIST.unlink(missing_ok=True)
     if not origins.servers.keys() >= set(majors):
-        origins.notes.append(TRIAL)
+        origins.notes.append(FOR_EVALUATION)
     if not origins.servers:
         raise SourceError("\n".join(["MAJORS: no version is left.", *origins.notes]))
     if origins.majors_from(PINNED):

@@ -8,20 +8,20 @@ from pathlib import Path
 import pytest
 
 from tests.system.e2e.faults import soak as faults
+from tests.system.e2e.faults.drill import Result
 from tests.system.e2e.faults.schedule import KILL, PRIMARY, Fault, Schedule
-from tests.system.e2e.faults.trial import Result
 from tests.system.random_user import soak as random_user
-from tests.system.random_user.trial import Trial
+from tests.system.random_user.drill import Drill
 from tests.system.soak_results import ROOT, Results, new_seeds, source_tree
 
 
-def test_trials_of_the_random_user_are_totalled(tmp_path: Path) -> None:
+def test_drills_of_the_random_user_are_totalled(tmp_path: Path) -> None:
     results = Results(tmp_path / "soak/results.jsonl")
     assert results.totals() == ""
     for seed, failure, etcd in ((1, "", False), (2, "a row is missing\nin shop", False), (3, "", True)):
-        trial = Trial(seed=seed, etcd=etcd)
-        trial.steps, trial.rows, trial.failure = ["upgrade", "back"], 30, failure
-        results.add(random_user.run_of(trial))
+        drill = Drill(seed=seed, etcd=etcd)
+        drill.steps, drill.rows, drill.failure = ["upgrade", "back"], 30, failure
+        results.add(random_user.run_of(drill))
     assert results.totals().splitlines() == [
         "random user: 2 seeds, 4 steps, 60 acknowledged, failed seeds: 2",
         "random user, etcd: 1 seeds, 2 steps, 30 acknowledged, failed seeds: none",

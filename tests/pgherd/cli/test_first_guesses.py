@@ -70,7 +70,9 @@ def test_a_preview_names_the_misspelt_field(tmp_path: Path) -> None:
         _manifests([str(file)], "")
 
 
-def test_a_stopped_trial_names_the_way_to_the_own_cluster(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_stopped_local_setup_names_the_way_to_the_own_cluster(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     assert "KUBECONFIG" not in way_to_a_cluster()
     (tmp_path / ".kube").mkdir()

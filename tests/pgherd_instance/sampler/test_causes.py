@@ -9,9 +9,9 @@ import pytest
 
 from pgdiagnosis.causes import Kind
 from tests.pgherd_instance.sampler import everyday_plants  # noqa: F401 - registers its plants
+from tests.pgherd_instance.sampler.drills import assert_named_and_fixed, learn_the_usual, spread
 from tests.pgherd_instance.sampler.plants import LOOKUP, PLANTS, RENAME, SCHEMA, paced
 from tests.pgherd_instance.sampler.shops import running_shop
-from tests.pgherd_instance.sampler.trials import assert_named_and_fixed, learn_the_usual, spread
 
 pytestmark = pytest.mark.long
 

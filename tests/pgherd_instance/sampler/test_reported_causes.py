@@ -7,8 +7,8 @@ import pytest
 from pgdiagnosis.causes import Kind
 from tests.pgherd_instance.sampler import reported_plants as first
 from tests.pgherd_instance.sampler import second_plants as second
+from tests.pgherd_instance.sampler.drills import assert_named_and_fixed, learn_the_usual, spread
 from tests.pgherd_instance.sampler.shops import running_shop
-from tests.pgherd_instance.sampler.trials import assert_named_and_fixed, learn_the_usual, spread
 
 pytestmark = pytest.mark.long
 ANSWERS = {

@@ -1,6 +1,6 @@
 """Runs ``pgherd`` commands as forks of a process that has already imported them.
 
-A trial runs about forty commands, and each would spend most of its time on imports. This file is also that process: it
+A drill runs about forty commands, and each would spend most of its time on imports. This file is also that process: it
 reads the words of one command per line, and answers with the exit status and the output.
 """
 

@@ -1,4 +1,4 @@
-"""Operations that leave only the archive. The trial decides when, not the team.
+"""Operations that leave only the archive. The drill decides when, not the team.
 
 Invariant: after any history, at most 10 s of acknowledged commits are missing, and none that the archive holds.
 If only its copy is left, the limit is 15 s.

@@ -1,4 +1,4 @@
-"""Operations that meet a fault while they run. Their names are ``OPERATION/STAGE/FAULT``. The trial decides when.
+"""Operations that meet a fault while they run. Their names are ``OPERATION/STAGE/FAULT``. The drill decides when.
 
 The operator runs in short slices until the operation records the stage, or a later one. So the operation is really
 running when the fault strikes. Afterwards, the team does only what the status says.

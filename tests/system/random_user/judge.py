@@ -18,7 +18,7 @@ PAUSE = 2.0
 """Seconds between two audits. Each one opens about twenty connections."""
 GOOD_IF_FALSE = ("Progressing", "Degraded", "Paused", "Reconciling", "Stalled")
 NOT_JUDGED = ("Responsive", "DiskSpace", "BackupProved", "Dumped")
-"""The first two depend on the machine. The trial does not schedule the jobs of the others."""
+"""The first two depend on the machine. The drill does not schedule the jobs of the others."""
 NO_ZONES = re.compile(r"SurvivesZoneLoss=Unknown \w+: the node of \S+ has no known label")
 """The right answer on this platform, whose nodes have no zones."""
 

@@ -1,4 +1,4 @@
-"""Runs trials of the random user, adds their results to ``build/soak``, and prints the totals.
+"""Runs drills of the random user, adds their results to ``build/soak``, and prints the totals.
 
 Several of these programs may run at once. A failure is reported with its commands and with the shortest sequence that
 still fails. Its logs are kept in ``build/soak/user-SEED``.
@@ -19,29 +19,29 @@ sys.path.insert(0, str(Path(__file__).parents[3]))
 
 from tests.support.host.scratch import IN_MEMORY
 from tests.system.random_user.catalog import OPERATIONS
-from tests.system.random_user.trial import Trial, shortest
+from tests.system.random_user.drill import Drill, shortest
 from tests.system.soak_results import KEPT, Results, Run, new_seeds
 
 
-def run_of(trial: Trial) -> Run:
-    kind = "random user, etcd" if trial.start.etcd else "random user"
-    kind += ", recommended" if trial.recommended else ", plain" if trial.plain else ""
-    return Run(kind, trial.seed, len(trial.steps), trial.rows, trial.failure, interruptions=len(trial.interruptions))
+def run_of(drill: Drill) -> Run:
+    kind = "random user, etcd" if drill.start.etcd else "random user"
+    kind += ", recommended" if drill.recommended else ", plain" if drill.plain else ""
+    return Run(kind, drill.seed, len(drill.steps), drill.rows, drill.failure, interruptions=len(drill.interruptions))
 
 
-def run(seed: int, script: Sequence[str] | None, options: argparse.Namespace) -> Trial:
+def run(seed: int, script: Sequence[str] | None, options: argparse.Namespace) -> Drill:
     logs = KEPT / f"user-{seed}"
     switches = ("etcd", "company", "recommended", "plain", "disaster", "interruption", "copy")
     variant = {name: getattr(options, name) for name in switches}
-    trial = Trial(seed, script, options.released, logs, **variant).run()
-    passed = f"seed {seed} passed: {' '.join(trial.steps)}; interrupted: {' '.join(trial.interruptions) or 'nothing'}"
-    outcome = trial.report() if trial.failure else passed
+    drill = Drill(seed, script, options.released, logs, **variant).run()
+    passed = f"seed {seed} passed: {' '.join(drill.steps)}; interrupted: {' '.join(drill.interruptions) or 'nothing'}"
+    outcome = drill.report() if drill.failure else passed
     print(outcome, flush=True)  # noqa: T201
-    if trial.failure and trial.steps and options.shorten:
-        steps = shortest(trial.steps, lambda steps: bool(replace(trial, script=steps, logs=None).run().failure))
+    if drill.failure and drill.steps and options.shorten:
+        steps = shortest(drill.steps, lambda steps: bool(replace(drill, script=steps, logs=None).run().failure))
         steps = [*(f"--{name}" for name in ("recommended", "plain") if variant[name]), *steps]
         print(f"shortest failing sequence: python {sys.argv[0]} --seed {seed} {' '.join(steps)}", flush=True)  # noqa: T201
-    return trial
+    return drill
 
 
 def main() -> int:
@@ -72,9 +72,9 @@ def main() -> int:
     try:
         for seed in itertools.islice(seeds, options.count):
             results = Results.of_current_sources()
-            trial = run(seed, None, options)
-            results.add(run_of(trial))
-            failed |= bool(trial.failure)
+            drill = run(seed, None, options)
+            results.add(run_of(drill))
+            failed |= bool(drill.failure)
     finally:
         print(Results.of_current_sources().totals())  # noqa: T201
     return failed

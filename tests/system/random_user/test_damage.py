@@ -11,8 +11,8 @@ from pgjobs.keys import REFUSALS
 from tests.support.platform.platforms import ON_KUBERNETES, eventually
 from tests.system.random_user import changes, damage, recovery
 from tests.system.random_user.checks import check_step
+from tests.system.random_user.drill import Drill, Start
 from tests.system.random_user.judge import wait_until_sound
-from tests.system.random_user.trial import Start, Trial
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.skipif(ON_KUBERNETES, reason="needs localkube")]
 
@@ -35,7 +35,7 @@ GROUPS = {
 
 @pytest.fixture(scope="module")
 def team():
-    with START.platform() as machine, Trial(0).team_on(machine, START) as team:
+    with START.platform() as machine, Drill(0).team_on(machine, START) as team:
         damage.declare_reports(team)
         check_step(team)
         (team.audited_archive,) = machine.home.glob(f"archives/spilo/{team.name}/*/wal/{START.version}")
@@ -75,7 +75,7 @@ class TestSingleMember:
     @classmethod
     def team(cls):
         start = replace(START, members=1, synchronous_mode=False, pooler=False)
-        with start.platform() as machine, Trial(0).team_on(machine, start) as team:
+        with start.platform() as machine, Drill(0).team_on(machine, start) as team:
             wait_until_sound(team)
             yield team
 

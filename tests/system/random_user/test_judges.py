@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from tests.system.random_user.drill import shortest
 from tests.system.random_user.judge import complaints
 from tests.system.random_user.ledger import Disaster, Interruption, Ledger, Write, ranges
-from tests.system.random_user.trial import shortest
 
 
 def ledger_of(rows: int) -> Ledger:

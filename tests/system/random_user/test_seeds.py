@@ -1,11 +1,11 @@
-"""Short trials of the random user. Each sequence is the shortest one for a defect that ``make soak`` has found."""
+"""Short drills of the random user. Each sequence is the shortest one for a defect that ``make soak`` has found."""
 
 from __future__ import annotations
 
 import pytest
 
 from tests.support.platform.platforms import ON_KUBERNETES
-from tests.system.random_user.trial import Trial
+from tests.system.random_user.drill import Drill
 
 pytestmark = [pytest.mark.cluster, pytest.mark.skipif(ON_KUBERNETES, reason="needs localkube")]
 
@@ -29,22 +29,22 @@ pytestmark = [pytest.mark.cluster, pytest.mark.skipif(ON_KUBERNETES, reason="nee
     ],
 )
 def test_every_promise_holds_after_each_step(seed: int, steps: str) -> None:
-    trial = Trial(seed, steps.split(), etcd=False, company=False).run()
-    assert not trial.failure, trial.report()
-    assert trial.steps == steps.split()
+    drill = Drill(seed, steps.split(), etcd=False, company=False).run()
+    assert not drill.failure, drill.report()
+    assert drill.steps == steps.split()
 
 
 @pytest.mark.long
 def test_every_promise_holds_with_etcd() -> None:
     steps = ["switchover", "upgrade", "back", "restore", "hibernate", "wake"]
-    trial = Trial(14, steps, etcd=True, company=False).run()
-    assert not trial.failure, trial.report()
-    assert trial.steps == steps
+    drill = Drill(14, steps, etcd=True, company=False).run()
+    assert not drill.failure, drill.report()
+    assert drill.steps == steps
 
 
 @pytest.mark.long
 def test_every_promise_holds_on_the_platform_of_a_company() -> None:
     steps = ["drain", "update-pgherd"]
-    trial = Trial(14, steps, etcd=False, company=True).run()
-    assert not trial.failure, trial.report()
-    assert trial.steps == steps
+    drill = Drill(14, steps, etcd=False, company=True).run()
+    assert not drill.failure, drill.report()
+    assert drill.steps == steps

@@ -19,8 +19,8 @@ from pgherd.client.manifests.recommended import TTL
 from pgjobs.image_defaults import IMAGE_SETTINGS
 from tests.support.platform.clusters import QUICK
 from tests.support.platform.platforms import platform
+from tests.system.e2e.faults.drill import Result, carry_out
 from tests.system.e2e.faults.schedule import schedule
-from tests.system.e2e.faults.trial import Result, carry_out
 from tests.system.soak_results import KEPT, Results, Run, new_seeds
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from tests.support.platform.localkube_platform import LocalkubePlatform
 from tests.support.platform.platforms import platform
+from tests.system.e2e.faults.drill import carry_out
 from tests.system.e2e.faults.schedule import ETCD_OUTAGE, ISOLATE, KILL, PRIMARY, REPLICA, Fault, Schedule
-from tests.system.e2e.faults.trial import carry_out
 
 pytestmark = [pytest.mark.cluster, pytest.mark.needs("faults"), pytest.mark.xdist_group("e2e-members")]
 

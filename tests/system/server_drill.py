@@ -1,4 +1,4 @@
-"""``python -m tests.system.server_trial MAJOR...``: the production example meets each server of the built image.
+"""``python -m tests.system.server_drill MAJOR...``: the production example meets each server of the built image.
 
 Other suites mostly run pinned builds. Here, each given version restores a scheduled backup, dumps, loads and imports a
 database on a real Kubernetes, and is then upgraded to the next one. A release runs this with the images that it ships.

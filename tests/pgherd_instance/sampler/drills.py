@@ -1,4 +1,4 @@
-"""The steps of a trial: learn the usual load, wait for a cause, and apply its fixes."""
+"""The steps of a drill: learn the usual load, wait for a cause, and apply its fixes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""One trial: a new platform, a cluster under load, and a sequence of operations with checks after each one.
+"""One drill: a new platform, a cluster under load, and a sequence of operations with checks after each one.
 
 The seed chooses the first cluster and, at each step, one of the operations that are possible in the observed state.
 """
@@ -123,7 +123,7 @@ class Start:
 
 
 @dataclass
-class Trial:
+class Drill:
     """``script`` replaces the seed's choice of operations; those that are not possible at their turn are skipped.
 
     With ``stays_released``, the first release runs throughout. ``logs`` is a directory for the logs of a failure.
@@ -158,7 +158,7 @@ class Trial:
             return replace(start, recommended=True, released=False, synchronous_mode=start.synchronous_mode or True)
         return replace(start, plain=True, released=False, synchronous_mode=True) if self.plain else start
 
-    def run(self) -> Trial:
+    def run(self) -> Drill:
         with self.start.platform() as machine:
             try:
                 self._run(machine, self.start)
@@ -166,7 +166,7 @@ class Trial:
                 explains_itself = isinstance(error, AssertionError) and str(error)
                 self.failure = str(error) if explains_itself else traceback.format_exc()
                 self._save_logs(machine)
-            broken_invariants()  # after a failure, they must not reach the next trial
+            broken_invariants()  # after a failure, they must not reach the next drill
         return self
 
     def report(self) -> str:
@@ -295,7 +295,7 @@ def _create_from_spilo(team: Team, start: Start) -> None:
 def shortest(steps: Sequence[str], fails: Callable[[Sequence[str]], bool]) -> list[str]:
     """Shorten a failing sequence until it passes without any one of its steps. The last step always stays.
 
-    Trials take minutes, and most defects need few steps. So the shortest endings are tried first.
+    Drills take minutes, and most defects need few steps. So the shortest endings are tried first.
     """
     endings = (list(steps[-length:]) for length in (1, 2, 4, 8) if length < len(steps))
     kept = next(filter(fails, endings), list(steps))
