@@ -52,7 +52,7 @@ def test_an_abandoned_slot(database: Database) -> None:
     age_wal(database, 7.5)
     cdc, standby = database.fix(lambda: advice(database))
     assert cdc.sentence.startswith(f"The slot cdc of database {database.name} keeps ")
-    assert standby.sentence.endswith(" MB of WAL. Its consumer is at least 7 h behind, and is not connected.")
+    assert standby.sentence.endswith(" MB of WAL. Its consumer is at least 7 h 30 min behind, and is not connected.")
     assert "must copy its data again" in cdc.fix.note
 
 

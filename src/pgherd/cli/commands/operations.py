@@ -238,8 +238,12 @@ def upgrade(  # noqa: PLR0913 - the parameters of a command are its options
         Strategy,
         typer.Option(help="in-place uses pg_upgrade. logical replicates to the new version, then switches in seconds."),
     ] = Strategy.IN_PLACE,
-    back: Annotated[bool, typer.Option("--back", help="Roll back to the data from before the last upgrade.")] = False,
-    confirm: Annotated[bool, typer.Option("--confirm", help="Delete the data from before the last upgrade.")] = False,
+    back: Annotated[
+        bool, typer.Option("--back", help="Return to the data that the last upgrade, restore or rollback set aside.")
+    ] = False,
+    confirm: Annotated[
+        bool, typer.Option("--confirm", help="Delete the data that the last upgrade, restore or rollback set aside.")
+    ] = False,
     yes: Yes = False,
     everywhere: Everywhere = False,
     labels: Labels = None,

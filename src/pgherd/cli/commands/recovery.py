@@ -53,8 +53,12 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
         bool,
         typer.Option("--in-place", help="Restore this cluster itself. Its current data is kept until --confirm."),
     ] = False,
-    back: Annotated[bool, typer.Option("--back", help="Roll back to the data from before --in-place.")] = False,
-    keep: Annotated[bool, typer.Option("--confirm", help="Delete the data from before --in-place.")] = False,
+    back: Annotated[
+        bool, typer.Option("--back", help="Return to the data that the last upgrade, restore or rollback set aside.")
+    ] = False,
+    keep: Annotated[
+        bool, typer.Option("--confirm", help="Delete the data that the last upgrade, restore or rollback set aside.")
+    ] = False,
     diverged: Annotated[
         str, typer.Option(help="With --confirm: delete this copy of diverged commits instead. pgherd status names it.")
     ] = "",
