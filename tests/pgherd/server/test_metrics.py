@@ -16,7 +16,7 @@ from tests.support.host.polling import until
 
 pytestmark = pytest.mark.system
 
-DOCUMENTATION = Path(__file__).resolve().parents[3] / "docs/monitoring.md"
+DOCUMENTATION = Path(__file__).resolve().parents[3] / "docs/reference/monitoring-details.md"
 SERIES_PER_CLUSTER = 25
 """What an operator with 1,000 clusters can afford (docs/monitoring.md). Four are about slots and sequences."""
 A = {"namespace": NAMESPACE, "postgresql": "acid-a"}

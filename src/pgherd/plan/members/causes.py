@@ -56,7 +56,7 @@ RECREATE_POD = (
     IMAGE := Cause(
         "the image of container {container} changed to {image}",
         "A container has a new image. With `enable_lazy_spilo_upgrade`, this alone does not recreate a pod, "
-        "unless a member is [too old for the data](../minor-updates.md#failover-during-an-update). "
+        "unless a member is [too old for the data](minor-update-details.md#failover-during-an-update). "
         "An image that an admission webhook has rewritten is not new.",
     ),
     NO_RESIZE := Cause(
