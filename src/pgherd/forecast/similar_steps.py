@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Sequence
 
 from pgherd.forecast.forecast import ForecastStep
 from pgherd.plan.steps import Impact
@@ -13,7 +13,7 @@ MANY = 12
 
 def similar_steps(steps: Sequence[ForecastStep]) -> list[list[int]]:
     """Return groups of indexes. A step that affects clients or waits is alone, and no group reaches across it."""
-    groups: dict[Hashable, list[int]] = {}
+    groups: dict[object, list[int]] = {}
     last_alone = -1
     for index, item in enumerate(steps):
         if len(steps) <= MANY or item.step.impact is not Impact.NONE or item.waits_for:

@@ -71,4 +71,5 @@ def _defaults(config: str) -> dict[str, tuple[str, str]]:
 
 
 def _result(explanation: Explanation) -> FieldExplanation:
-    return FieldExplanation(**vars(explanation) | {"cost": explanation.cost.value})
+    fields: dict[str, Any] = vars(explanation) | {"cost": explanation.cost.value}
+    return FieldExplanation(**fields)

@@ -62,7 +62,7 @@ class SqlFile:
             self._enclose_in_transaction()
 
     async def run(self, tunnel: Tunnel) -> int:
-        keywords = tunnel.keywords | {"application_name": "pgherd migration", "client_encoding": "UTF8"}
+        keywords: dict[str, Any] = tunnel.keywords | {"application_name": "pgherd migration", "client_encoding": "UTF8"}
         try:
             connection = await psycopg.AsyncConnection.connect(**keywords, autocommit=True, prepare_threshold=None)
         except psycopg.Error as error:

@@ -174,7 +174,7 @@ async def open_tunnel(
 async def try_login(tunnel: Tunnel) -> None:
     """Find out what the login can do. Raises PgherdError if it does not work."""
     try:
-        keywords = tunnel.keywords | {"sslmode": "allow", "connect_timeout": 30}
+        keywords: dict[str, Any] = tunnel.keywords | {"sslmode": "allow", "connect_timeout": 30}
         async with await psycopg.AsyncConnection.connect(**keywords, autocommit=True) as connection:
             tunnel.allows_plaintext = not connection.pgconn.ssl_in_use
             tunnel.can_probe = await _can_probe(connection)

@@ -16,7 +16,7 @@ from pgherd.plan.steps import Manifest
 def immutable_difference(current: StatefulSet, manifest: Manifest) -> str:
     """Name of the first field that differs and cannot be changed in place; empty when there is none."""
     spec = manifest["spec"]
-    pairs: Mapping[str, tuple[Any, Any]] = {
+    pairs: Mapping[str, tuple[object, object]] = {
         "spec.selector": (current.spec.selector.match_labels, spec["selector"]["matchLabels"]),
         "spec.serviceName": (current.spec.service_name, spec["serviceName"]),
         "spec.podManagementPolicy": (current.spec.pod_management_policy, spec["podManagementPolicy"]),

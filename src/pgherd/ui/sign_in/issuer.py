@@ -116,9 +116,9 @@ class Issuer:
                 )
             except OAuthError:
                 return None
-            if "id_token" not in answer:
-                return None
             claims = await self._app.parse_id_token(answer, nonce=None, claims_options=self._claims(), leeway=LEEWAY)
+            if claims is None:  # the answer has no ID token
+                return None
             if claims["sub"] != proof.claims["sub"]:
                 raise Forbidden("the issuer renewed the sign-in of another person", code=403)
             return _proof({"refresh_token": proof.refresh.reveal(), **answer}, claims)
