@@ -4,7 +4,8 @@
 
 Each version gets its own localkube, with two members of PostgreSQL 17 and an S3 store that answers 30 ms late. The
 manifest is the README's, or that of ``pgherd create``. A task ends when its result is usable, as a client sees it.
-Commands that only read take the median of five.
+Commands that only read take the median of five. The console's tasks are clicked in Chromium. An earlier version skips
+the tasks that it lacks.
 
 * The floor is the same work with PostgreSQL's own programs on a plain server with the same rows, or one ``get``. It has
   no TLS, archive or checks, so a ratio of 1 is out of reach.
@@ -18,12 +19,12 @@ import argparse
 import contextlib
 import itertools
 import os
+import re
 import shutil
 import statistics
 import subprocess
 import sys
 import time
-import urllib.request
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -37,8 +38,11 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from tests.pgarchive import databases
 from tests.pgarchive.databases import Database
+from tests.pgherd_instance.jobs.transfer.servers import PASSWORD, managed, run
+from tests.support.clients.browser import chromium
 from tests.support.host.addresses import free_port
 from tests.support.host.releases import RELEASES
+from tests.support.kube.tenant_objects import database_request, requests_path, secret_keys
 from tests.support.platform.clusters import Cluster, plain
 from tests.support.platform.platforms import ApiRefusal, Platform, eventually, platform
 from tests.support.platform.slow_site import LATENCY, wait_archived
@@ -52,7 +56,21 @@ TABLE = """
 CREATE TABLE orders AS SELECT n::bigint AS id, md5(n::text) AS token, repeat(md5((-n)::text), 13) AS note
 FROM generate_series(1, {}) n; ALTER TABLE orders ADD PRIMARY KEY (id)"""
 ROWS_IN_MEGABYTE = 1953
-READING = ("get", "status", "password", "connect", "history", "slow", "backups", "doctor", "why", "plan", "advise")
+READING = (
+    "get",
+    "status",
+    "password",
+    "connect",
+    "history",
+    "slow",
+    "backups",
+    "doctor",
+    "why",
+    "plan",
+    "advise",
+    "logs",
+)
+NEW_READING = (("sessions", NAME), ("wait", NAME), ("get", "--audit"))
 PAGES = ("", "/performance", "/history", "/recovery", "/logs", "/access", "/configuration", "/edit")
 POLL_INTERVAL = 0.05
 
@@ -68,6 +86,8 @@ class Bench:
     manifest: dict[str, Any]
     floor: Database
     tasks: list[str]
+    table: str
+    is_checkout: bool
 
     @property
     def cluster(self) -> Cluster:
@@ -76,9 +96,12 @@ class Bench:
     def run(self, *words: str) -> str:
         return done(self.place, *words)
 
+    def is_chosen(self, title: str) -> bool:
+        return not self.tasks or title.split()[0] in self.tasks
+
     def measure(self, title: str, work: Work, floor: Work | None = None, times: int = 1) -> None:
         """Print one line, if the task was chosen."""
-        if self.tasks and title.split()[0] not in self.tasks:
+        if not self.is_chosen(title):
             return
         cpu, requests = processor_seconds(), self.line.requests.value
         seconds = timed(work, times)
@@ -140,24 +163,37 @@ def read(bench: Bench) -> None:
     def get() -> None:
         bench.run("get")
 
-    for command in READING:
-        words = (command,) if command in ("get", "doctor") else (command, NAME)
-        end = [*bench.place.program, *words]
-        bench.measure(command, lambda end=end: subprocess.run(end, capture_output=True, check=False), get, 5)
+    commands = [(command,) if command in ("get", "doctor") else (command, NAME) for command in READING]
+    for words in (*commands, *(NEW_READING if bench.is_checkout else ())):
+        end, title = [*bench.place.program, *words], " ".join(words).removesuffix(f" {NAME}")
+        bench.measure(title, lambda end=end: subprocess.run(end, capture_output=True, check=False), get, 5)
     bench.measure("psql", lambda: bench.run("psql", NAME, "-c", "SELECT 1"), get, 5)
     bench.measure("set --dry-run", lambda: bench.run("set", NAME, "volume.size=20Gi", "--dry-run"), get, 5)
     bench.measure("scale --dry-run", lambda: bench.run("scale", NAME, "3", "--dry-run"), get, 5)
 
 
 def browse(bench: Bench) -> None:
+    if not bench.is_chosen("console"):
+        return
     command = [*bench.place.program, "console", "--no-browser", "--port", str(port := free_port())]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as console:
+    home, cluster = f"http://127.0.0.1:{port}/clusters/default/{NAME}", bench.cluster
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as console, chromium() as browser:
+        page = browser.new_page()
+
+        def carry_out(task: str) -> None:
+            page.goto(f"{home}/{task}")
+            with page.expect_navigation():
+                page.locator("main form button").click()
+            page.locator("#operations tr", has_text=re.compile(task, re.IGNORECASE)).get_by_text("Succeeded").wait_for()
+            writes(cluster)
+
         try:
-            browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
-            browser.open(console.stdout.readline().split()[-1]).read()
-            for page in PAGES:
-                url = f"http://127.0.0.1:{port}/clusters/default/{NAME}{page}"
-                bench.measure(f"console {page or '/'}", lambda url=url: browser.open(url).read(), times=5)
+            page.goto(console.stdout.readline().split()[-1])
+            for path in PAGES:
+                bench.measure(f"console {path or '/'}", lambda path=path: page.request.get(home + path).body(), times=5)
+            for task in ("backup", "switchover") if bench.is_checkout else ():
+                bench.measure(f"console {task}", lambda task=task: carry_out(task))
+                cluster.wait_settled(members=2)
         finally:
             console.terminate()
 
@@ -209,6 +245,9 @@ def back_up(bench: Bench) -> None:
             with other.running():
                 pass
 
+    def restore_dump() -> None:
+        bench.program("pg_restore", "--clean", "-d", "postgres", copy.with_name("d"))
+
     def restore() -> None:
         bench.run("restore", NAME, "--in-place", "--at", "latest", "--yes")
         writes(bench.cluster)
@@ -220,10 +259,19 @@ def back_up(bench: Bench) -> None:
         "clone", lambda: bench.run("clone", NAME, "--at", "latest", "--as", "acid-copy", "--yes"), copy_and_start
     )
     if bench.place.api.find((clone := Cluster(bench.place.api, "acid-copy")).path):
+        for title, words in (
+            ("recover a table", ("recover", NAME, "--from", clone.name, "-d", DATABASE, "-t", "public.orders")),
+            ("load", ("load", NAME, "-d", DATABASE, "-f", str(file))),
+        ):
+            if bench.is_chosen(title) and bench.is_chosen("dump"):
+                with bench.cluster.connect(database=DATABASE) as session:
+                    session.execute("DROP TABLE orders")
+                bench.measure(title, lambda words=words: bench.run(*words, "--yes"), restore_dump)
         clone.destroy()
         eventually(lambda: not clone.pods(), "the clone is gone")
-    if not bench.tasks or "standby" in bench.tasks:
+    if bench.is_chosen("standby"):
         back_up_standby(bench, base_backup)
+    wait_archived(bench.cluster)
     bench.measure("restore in place", restore, copy_and_start)
     bench.cluster.wait_settled(members=2)
     with contextlib.suppress(AssertionError):  # there may be no previous data
@@ -249,6 +297,41 @@ def back_up_standby(bench: Bench, floor: Work) -> None:
     eventually(lambda: not standby.pods(), "the standby is gone")
 
 
+def serve_teams(bench: Bench) -> None:
+    cluster, api = bench.cluster, bench.place.api
+
+    def request(name: str, **spec: str) -> None:
+        api.call("POST", requests_path(api), database_request(f"default/{name}", f"default/{NAME}", **spec))
+        address = cluster.service_address()
+        until(lambda: psycopg.connect(secret_keys(api, f"{name}-postgres")["uri"], hostaddr=address).close() or True)
+
+    def create_database() -> None:
+        bench.program("createdb", f"floor_{time.monotonic_ns()}")
+
+    if not bench.is_chosen("tenant"):
+        return
+    cluster.wait_settled(members=2)
+    cluster.change(tenants={"namespaces": ["default"]})
+    cluster.wait_settled(members=2)
+    bench.measure("tenant", lambda: request("wiki"), create_database)
+    if bench.is_checkout:  # branches.py has the branches of a template
+        bench.measure("tenant with from: empty", lambda: request("ci", **{"from": "empty"}), create_database)
+
+
+def move_in(bench: Bench) -> None:
+    if not bench.is_chosen("import"):
+        return
+    with managed(MAJOR, listen_addresses=bench.place.own_address) as service:
+        run(service, "postgres", "CREATE DATABASE imported OWNER app")
+        run(service, "imported", bench.table, "app")
+        os.environ["PGPASSWORD"] = PASSWORD
+        url = f"postgresql://master@{service.host}:{service.port}/imported"
+        bench.measure("import until it can switch", lambda: bench.run("import", NAME, "--from", url, "--yes"))
+        for step in ("--switch", "--confirm"):
+            bench.measure(f"import {step}", lambda step=step: bench.run("import", NAME, step, "--yes"))
+        del os.environ["PGPASSWORD"]
+
+
 def stop_and_upgrade(bench: Bench) -> None:
     cluster, floor = bench.cluster, bench.floor
 
@@ -269,7 +352,7 @@ def stop_and_upgrade(bench: Bench) -> None:
             with new.database.running():
                 pass
 
-    if not bench.tasks or "wake" in bench.tasks:
+    if bench.is_chosen("wake"):
         bench.run("hibernate", NAME, "--yes")
         eventually(lambda: not cluster.pods(), "the members have stopped")
         floor.stop()
@@ -300,8 +383,9 @@ def bench_of(release: str, kind: str, megabytes: int, tasks: list[str]) -> Itera
         floor = stack.enter_context(databases.source(MAJOR)).database
         floor.start()
         stack.callback(floor.stop)
-        bench = Bench(place, line, manifest_of(place, kind, line.address), floor, [*tasks, "create"] if tasks else [])
-        cluster, table = bench.cluster, TABLE.format(megabytes * ROWS_IN_MEGABYTE)
+        manifest, table = manifest_of(place, kind, line.address), TABLE.format(megabytes * ROWS_IN_MEGABYTE)
+        bench = Bench(place, line, manifest, floor, [*tasks, "create"] if tasks else [], table, not release)
+        cluster = bench.cluster
 
         def create() -> None:
             place.api.call("POST", cluster.resources, bench.manifest)
@@ -332,7 +416,7 @@ def main() -> None:
     for megabytes, kind, version in itertools.product(options.megabytes, options.manifests, options.versions):
         print(f"\n{f'{version}, {kind}, {megabytes} MB':34} seconds  floor  ratio    CPU requests", flush=True)
         with bench_of("" if version == "now" else version, kind, megabytes, options.tasks) as bench:
-            for part in (read, browse, change, back_up, stop_and_upgrade):
+            for part in (read, browse, change, back_up, stop_and_upgrade, serve_teams, move_in):
                 part(bench)
 
 
