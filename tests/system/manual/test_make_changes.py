@@ -83,6 +83,7 @@ def test_deletion() -> None:
     with reading("deletion.md") as reader:
         reader.turn_to("acid-shop", **PLAIN, numberOfInstances=1)
         reader.create()
+        reader.wait_for_condition("BackedUp")
         reader.sql(orders(3))
         reader.run("pgherd delete acid-shop --dry-run")
         assert reader.sql(COUNT) == 3
