@@ -96,12 +96,14 @@ class Job:
         raised = [one for one, name in GOAL_FILES.items() if (self.directory / name).exists()]
         return max(map(order.index, [self.request.goal, *raised])) >= order.index(goal)
 
-    def say(self, phase: Phase, message: str, fields: msgspec.Struct | None = None, /) -> None:
+    def say(
+        self, phase: Phase, message: str, fields: msgspec.Struct | None = None, /, *, at_once: bool = False
+    ) -> None:
         """Report progress. A new phase or result is published at once, and a new message at a limited rate."""
         with self._lock:
             self.report, last = report_of(self.request, phase, message[:LONGEST_MESSAGE], fields), self._published
             is_news = last is None or (last.phase, last.result) != (phase, self.report.result)
-            self._publish(at_once=is_news)
+            self._publish(at_once=at_once or is_news)
 
     def beat(self) -> None:
         """Repeat the last report, so that the operator does not submit the job again."""

@@ -35,15 +35,18 @@ async def restore(invocation: Invocation, name: str, at: str, request: Operation
             timestamp = await restorable_in_place(session, name, timestamp)
             when = local_time(timestamp) if isinstance(timestamp, datetime) else "the end of the archive"
             arguments = restore_arguments(timestamp, backup)
-            async with time_limit(request.timeout):
-                checked = await perform(session, name, "Restore", {**arguments, "check": "true"})
             _, left_out = await startable(session, source)
+            checked = None
+            # The restore begins with the same checks. They come first only for a question, or for an edit.
+            if request.dry_run or not request.yes or left_out:
+                async with time_limit(request.timeout):
+                    checked = await perform(session, name, "Restore", {**arguments, "check": "true"})
             for note in in_place_notes(name, when):
                 output.note(note)
             edit = ManifestEdit(session, source, {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}})
             if left_out:
                 edit.announce(output.warn)
-            if request.dry_run:
+            if checked is not None and request.dry_run:
                 results.record(name, replace(OperationResult.of(session.namespace, checked), dry_run=True))
                 return
             question = f"Restore {session.namespace}/{name} on {session.server} to {when}?"

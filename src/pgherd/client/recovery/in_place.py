@@ -4,22 +4,38 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from pgherd.client.recovery.archive import ArchiveContent, archive_content, locate_archive
-from pgherd.client.recovery.newest_wal import resolve_time, restorable_with
+from pgherd.client.objects import conditions_of
+from pgherd.client.recovery.archive import ArchiveContent, locate_archive
+from pgherd.client.recovery.newest_wal import archive_present, archive_up_to, resolve_time
 from pgherd.client.recovery.restore import require
 from pgherd.client.recovery.timestamps import RecoveryTime
 from pgherd.client.session import Session
+from pgherd.client.views.overview import find
+from pgherd.conditions.names import ConditionType
 from pgherd.errors import PgherdError
 from pgherd.fields.copies import EMPTY_UNLOGGED, NEW_SLOTS
 
 
 async def restorable_in_place(session: Session, name: str, timestamp: RecoveryTime) -> RecoveryTime:
     """Resolve "latest", and archive the WAL up to that time. Raises PgherdError if it cannot be restored in place."""
-    timestamp = await resolve_time(session, name, timestamp)
-    if isinstance(timestamp, datetime):
-        require_current_version(await archive_content(session, name), name, timestamp)
-        require(timestamp, await restorable_with(session, name, timestamp))
-    return timestamp
+    resolved = await resolve_time(session, name, timestamp)
+    if not isinstance(resolved, datetime):
+        return resolved
+    closed = None if isinstance(timestamp, datetime) else await archive_present(session, name)
+    if closed is not None and closed.is_archived and await _is_protected(session, name):
+        # The present needs no search. The operation makes its own before it changes anything.
+        return resolved
+    content, windows = await archive_up_to(session, name, resolved, closed)
+    require_current_version(content, name, resolved)
+    require(resolved, windows)
+    return resolved
+
+
+async def _is_protected(session: Session, name: str) -> bool:
+    """True if the status says that the cluster has a backup, and archives its WAL."""
+    conditions = conditions_of(await find(session, name))
+    kinds = (ConditionType.BACKED_UP, ConditionType.ARCHIVING)
+    return all(conditions.get(kind, {}).get("status") == "True" for kind in kinds)
 
 
 def restore_arguments(timestamp: RecoveryTime, backup: str = "") -> dict[str, str]:

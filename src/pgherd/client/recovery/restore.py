@@ -19,11 +19,10 @@ from pgherd.client.recovery.archive import (
     archive_location,
     locate_archive,
     require_no_conflict,
-    restorable,
 )
 from pgherd.client.recovery.archive_copy import copy_content, has_copy
 from pgherd.client.recovery.location import Location, clone_sections, second_store_sections, with_own_archive
-from pgherd.client.recovery.newest_wal import restorable_with
+from pgherd.client.recovery.newest_wal import archive_up_to
 from pgherd.client.recovery.timestamps import RecoveryTime, spelled
 from pgherd.client.session import Session
 from pgherd.client.views.overview import find
@@ -210,11 +209,11 @@ async def _in_second_store(session: Session, source: Object, timestamp: Recovery
 
 async def _in_first_store(session: Session, name: str, timestamp: RecoveryTime) -> ArchiveContent:
     if isinstance(timestamp, datetime):
-        await restorable_with(session, name, timestamp)
-    current = await archive_content(session, name)
-    if current.windows is None and not isinstance(timestamp, datetime):
+        current, windows = await archive_up_to(session, name, timestamp)
+    elif (current := await archive_content(session, name)).windows is not None:
+        windows = current.windows
+    else:
         raise PgherdError(f"{name} has no primary, and Spilo cannot find the end of its archive. To fix: give a time")
-    windows = await restorable(session, name) if current.windows is None else current.windows
     require(timestamp, with_other_versions(windows, current))
     content = locate_archive(current, timestamp if isinstance(timestamp, datetime) else datetime.now(UTC))
     return replace(content, location=await archive_location(session, name) or content.location)

@@ -27,18 +27,16 @@ def _restore(job: Job, entry: Journal) -> None:
         without_server.prepare(job, entry)
         return
     checks.require_leader(job.dcs)
-    found = restore_in_place.check(job.layout, entry.target_time, arguments.backup, arguments.growth_limit)
+    checked = restore_in_place.check(job.layout, entry.target_time, arguments.backup, arguments.growth_limit)
     if problems := archive_trial.find(sessions.local(), entry.target):
         raise checks.Refused(problems[0])
+    job.say(Phase.DONE if job.only_checks else Phase.CHECK, f"all checks passed: {checked.description}", at_once=True)
     if job.only_checks:
-        job.say(Phase.DONE, f"all checks passed: {found}")
         return
     beside = "restoring next to the current data, which stays available"
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
-        timeline = restore_in_place.restore_data(
-            job.layout, entry.target_time, arguments.backup, arguments.growth_limit
-        )
+        timeline = restore_in_place.restore_data(job.layout, checked)
     stop_the_server(job, replace(entry, timeline=timeline))
 
 

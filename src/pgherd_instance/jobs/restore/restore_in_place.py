@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import struct
 import time
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 
@@ -48,36 +48,47 @@ SMALLEST, LARGEST = 200, 600
 NO_TABLESPACES = "an in-place restore does not support tablespaces. To fix: restore into a new cluster"
 
 
-def check(layout: InstanceLayout, target_time: str, backup: str = "", max_volume: int = 0) -> str:
-    """Describe what would be restored. Raises InstanceError if the restore is impossible."""
-    found = _find(layout, target_time, backup)
-    volume = "grows first" if _must_grow(layout, found, max_volume) else "has enough space"
+@dataclass(frozen=True)
+class Checked:
+    """A restore that has passed its checks. ``must_grow`` is True if the copy fits only on a larger volume."""
+
+    target: Target
+    found: Found
+    must_grow: bool
+    description: str
+
+
+def check(layout: InstanceLayout, target_time: str, backup: str = "", max_volume: int = 0) -> Checked:
+    """Search the archive. Raises InstanceError if the restore is impossible."""
+    target = Target(time=None if target_time == "latest" else datetime.fromisoformat(target_time), backup=backup)
+    found = _find(layout, target)
+    must_grow = _must_grow(layout, found, max_volume)
     try:
         step_back = archive_copy.check_server(connection.programs(), found)
     except ArchiveError as error:
         raise InstanceError(str(error)) from None
+    volume = "grows first" if must_grow else "has enough space"
     reaches = f"{found.choice.chain[-1].name} and the WAL after it reach that time, and the volume {volume}"
     takes = f"restoring the copy takes about {duration(found.choice.seconds + STARTS)}"
-    return "; ".join(filter(None, (reaches, step_back, takes)))
+    return Checked(target, found, must_grow, "; ".join(filter(None, (reaches, step_back, takes))))
 
 
-def restore_data(layout: InstanceLayout, target_time: str, backup: str = "", max_volume: int = 0) -> int:
+def restore_data(layout: InstanceLayout, checked: Checked) -> int:
     """Restore into ``layout.new``, shut it down cleanly, and return the timeline on which it can continue.
 
     Raises InstanceError, in which case the current data is unchanged. The copy stays after an outage of the store,
     and after a replay that has ended early.
     """
-    found = _find(layout, target_time, backup)
-    must_grow = _must_grow(layout, found, max_volume)
+    found = checked.found
     if not layout.has_unfinished_restore():
         delete_scratch(layout.new)
     try:
         with archive_copy.holding(found) as hold:
-            if must_grow:
+            if checked.must_grow:
                 size = _bytes_to_write(layout, found)
                 space.await_space_beside(layout, size)
                 Headroom(layout.root).require_disk(size)
-            _restore(layout, _target(target_time, backup), found, hold)
+            _restore(layout, checked.target, found, hold)
     except Unavailable as error:
         fix = "To fix: repeat the command within an hour, and it continues where it stopped"
         raise InstanceError(f"the archive is unavailable: {error}. {fix}") from None
@@ -140,13 +151,12 @@ def finish(entry: Journal) -> str:
     return f"restored to {entry.target_time}"
 
 
-def _find(layout: InstanceLayout, target_time: str, backup: str = "") -> Found:
+def _find(layout: InstanceLayout, target: Target) -> Found:
     """Return the backups and the recovery target. Raises InstanceError if this cluster cannot be restored to them."""
     section = connection.patroni()["postgresql"].get(FROM_ARCHIVE)
     if section is None:
         raise InstanceError("this cluster has no archive")
     previous.require_none(layout)
-    target = _target(target_time, backup)
     try:
         variables = dict(environment.read(Path(section["environment"])))
         require_owner(open_archive(variables).store)
@@ -180,10 +190,6 @@ def _must_grow(layout: InstanceLayout, found: Found, max_volume: int) -> bool:
         return not disk_space.measure(layout.root).has_space_for(size)
     Headroom(layout.root).require_disk(size, f"set spec.volume.maxSize to at least {claim}Gi" if max_volume else "")
     return False
-
-
-def _target(target_time: str, backup: str = "") -> Target:
-    return Target(time=None if target_time == "latest" else datetime.fromisoformat(target_time), backup=backup)
 
 
 def _require_current_version(located: Generation | Refusal) -> None:

@@ -46,15 +46,16 @@ def prepare(job: Job, request: Journal) -> None:
         _report_ready(job, request.target_time)
         return
     arguments = job.request.arguments_as(RestoreArguments)
-    found = restore_in_place.check(layout, request.target_time, arguments.backup, arguments.growth_limit)
+    checked = restore_in_place.check(layout, request.target_time, arguments.backup, arguments.growth_limit)
     if job.only_checks:
         timeline, position = _end_of_wal(layout)
-        job.say(Phase.DONE, f"all checks passed: {found}", CutoverResult(wal=f"{timeline:08X}{position:016X}"))
+        result = CutoverResult(wal=f"{timeline:08X}{position:016X}")
+        job.say(Phase.DONE, f"all checks passed: {checked.description}", result)
         return
     beside = "no server is running; restoring next to the current data"
     job.say(Phase.CHECK, beside)
     with listening(lambda line: job.say(Phase.CHECK, f"{beside}: {line}")):
-        timeline = restore_in_place.restore_data(layout, request.target_time, arguments.backup, arguments.growth_limit)
+        timeline = restore_in_place.restore_data(layout, checked)
     restore_in_place.complete(layout, replace(request, timeline=timeline))
     replace(Record.read(layout.data), replaces=current, target_time=request.target_time).write(layout.new)
     prepared = layout.previous(identifier(layout, layout.new))

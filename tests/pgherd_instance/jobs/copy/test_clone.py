@@ -103,7 +103,7 @@ def test_a_time_before_a_rollback_is_not_restored_in_place(tmp_path: Path) -> No
         restore_in_place.check(layout, time)
     (tmp_path / "env/WALG_FILE_PREFIX").write_text(f"{tmp_path}/wal/17")
     (tmp_path / "patroni.yml").write_text(yaml.safe_dump(patroni).replace("postgresql/16", "postgresql/17"))
-    assert "reach that time" in restore_in_place.check(layout, time)
+    assert "reach that time" in restore_in_place.check(layout, time).description
 
 
 def installed(pod: Pod, majors: Iterable[int]) -> None:

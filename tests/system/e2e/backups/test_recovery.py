@@ -175,8 +175,7 @@ def test_a_cluster_is_restored_in_place_and_rolled_back(archived: Platform) -> N
     with ThreadPoolExecutor() as pool:
         turning = pool.submit(done, archived, *restore, "--in-place", "--at", at)
         operations = f"{archived.api.root('pgherd.io/v1alpha1')}/postgresoperations"
-        # This only checks that the restore is possible.
-        eventually(lambda: len(archived.api.get(operations)["items"]) == 2, "it has begun")
+        eventually(lambda: any("status" in one for one in archived.api.get(operations)["items"]), "it has begun")
         archived.operator.kill()
         archived.operator.start()
         archived.free_lease()
@@ -188,6 +187,7 @@ def test_a_cluster_is_restored_in_place_and_rolled_back(archived: Platform) -> N
     assert "rolled back to the previous data" in done(archived, *restore, "--back")
     assert cluster.ask("SELECT count(*) FROM kept") == 0
     eventually(lambda: cluster.condition("Recovered")["message"].startswith("rolled back"), "the report is replaced")
+    assert "undoes that rollback" in done(archived, "restore", cluster.name, "--back", "--dry-run")
     done(archived, *restore, "--confirm")
     requests = (one["spec"] for one in archived.api.get(operations)["items"])
     (confirmed,) = (one for one in requests if (one["cluster"], one["action"]) == (cluster.name, "Confirm"))
