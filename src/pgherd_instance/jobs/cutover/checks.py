@@ -22,6 +22,7 @@ from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy.new_cluster import create_cluster
 from pgherd_instance.jobs.cutover import archive_trial
+from pgherd_instance.jobs.cutover.schema_checks import SchemaChecks
 from pgherd_instance.jobs.runner import Job
 from pgherd_instance.postgres import obstacles, older_target, sessions
 from pgherd_instance.postgres.data_directory import delete_scratch
@@ -52,7 +53,7 @@ class Refused(InstanceError):
     """The upgrade cannot start. The message lists each obstacle with its fix."""
 
 
-def check(job: Job, request: Journal, of_method: FindObstacles) -> None:
+def check(job: Job, request: Journal, of_method: FindObstacles) -> SchemaChecks:
     """Create the new data directory and run all checks. Raises Refused.
 
     It drops the image's own extensions that the new version lacks. If the current server keeps running, the caller
@@ -83,10 +84,12 @@ def check(job: Job, request: Journal, of_method: FindObstacles) -> None:
         problems += map(str, obstacles.of_sort_order(conninfo, layout, request.target))
     config = store.read().config
     problems += map(str, _try_target(layout, environment, config.data if config else {}, request.target))
-    if failure := pg_upgrade(layout, request.source, request.target, check=True):
+    of_schema = SchemaChecks.begin(layout, request, conninfo, only_checks=job.only_checks)
+    if not of_schema.have_passed and (failure := pg_upgrade(layout, request.source, request.target, check=True)):
         problems.append(failure)
     if problems:
         raise Refused("; ".join(dict.fromkeys(problems)))
+    return of_schema
 
 
 def _declared(job: Job) -> Declared:

@@ -45,10 +45,12 @@ def upgrade(job: Job, request: Journal) -> None:
     if not job.only_checks:
         # The operator deletes the data from before the last upgrade once the check has passed.
         previous.require_none(layout)
-    checks.check(job, request, lambda conninfo, declared: obstacles.find(conninfo, int(request.target), declared))
+    target = int(request.target)
+    of_schema = checks.check(job, request, lambda conninfo, declared: obstacles.find(conninfo, target, declared))
     own_extensions.create_again(layout)
     delete_scratch(layout.new)
     if job.only_checks:
+        of_schema.record_success()
         note = older_target.note_on_age(layout.bin_dir(request.target))
         passed = f"all checks passed; the previous version will replicate from the new one{note}"
         job.say(Phase.DONE, passed)

@@ -44,10 +44,13 @@ def _in_place(job: Job, entry: Journal) -> None:
     if not job.only_checks and rollback.read(layout) is not None:
         previous.require_none(layout)
     preparation.delete_abandoned(layout)
-    checks.check(job, entry, partial(slots.find, source=entry.source))
-    untried = _try_schema(job, entry)
+    of_schema = checks.check(job, entry, partial(slots.find, source=entry.source))
+    untried = "" if of_schema.have_passed else _try_schema(job, entry)
+    checks.require_cluster(job.dcs, entry, sessions.local())  # again, because the checks can take minutes
     keeper, reason = checks.keeper(layout, job.dcs) if keeps else ("", "rollback is disabled")
     if job.only_checks:
+        if not untried:
+            of_schema.record_success()
         own_extensions.create_again(layout)
         delete_scratch(layout.new)
         reason = f": {reason}" if reason else ""
@@ -66,7 +69,6 @@ def _try_schema(job: Job, entry: Journal) -> str:
     note = f", but {'; '.join(untried)}" if untried else ""
     if note:
         job.say(Phase.CHECK, f"no obstacle was found{note}")
-    checks.require_cluster(job.dcs, entry, sessions.local())  # again, because the trial can take minutes
     return note
 
 
