@@ -26,6 +26,8 @@ _RESTART = "RestartMember"
 """The step that pauses writes, but keeps the leader and its timeline."""
 _NEW_ROLE = "ChangeClusterRole"
 """The step that promotes or demotes a cluster. A standby cluster follows the timelines of its source."""
+_WITH_OTHER_PAST = (_NEW_ROLE, "NameData", "TakeOver")
+"""The steps after which the history has timelines that began earlier. A rollback brings back its data's."""
 TOLERANCE = timedelta(seconds=60)
 """Clocks differ, and Patroni writes its line some seconds after the promotion."""
 REQUESTED = "Patroni's API"
@@ -111,9 +113,9 @@ def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datet
     for change in changes:
         if change.timeline <= ledger.timeline:
             continue
-        # Patroni dates a timeline only if one of this cluster's members has led on it.
+        # Patroni dates a timeline only if a member has started it, and forgets that date while other data serves.
         is_inherited = change.at is None and any(
-            later.at and explained.get(later.timeline) == _NEW_ROLE
+            later.at and explained.get(later.timeline) in _WITH_OTHER_PAST
             for later in changes
             if later.timeline > change.timeline
         )

@@ -162,6 +162,16 @@ def test_the_timeline_that_a_standby_followed_before_its_promotion_is_not_a_fail
     assert not notes(note_failovers(ledger, changes, NOW + timedelta(seconds=5)))
 
 
+@pytest.mark.parametrize(("kind", "count"), [("NameData", 0), ("TakeOver", 0), ("Switchover", 1)])
+def test_the_earlier_timelines_of_data_that_a_rollback_brings_back_are_no_failovers(kind: str, count: int) -> None:
+    """The first rollback has left the restored data, so Patroni no longer has the date of its first promotion."""
+    step = RecordedStep("return to the data", "", kind, NOW, impact=str(Impact.RESTART_PRIMARY))
+    entry = Entry(number=1, began=NOW, causes=(Cause(Origin.OPERATION),), steps=(step,))
+    changes = read_changes(json.dumps([[65537, 4000, "no target"], *json.loads(patronis((65538, NOW)))]))
+    ledger = note_failovers(Ledger(number=2, entries=(entry,), timeline=2, leader="demo-0"), changes, NOW)
+    assert (len(notes(ledger)), ledger.timeline) == (count, 65539)
+
+
 def test_old_patroni_and_broken_annotations() -> None:
     assert read_changes('[[1, 5000, "no recovery target specified"]]')[0].leader == ""
     assert read_changes("") == read_changes("[[1]]") == read_changes("nonsense") == ()
