@@ -12,6 +12,8 @@ from typing import NamedTuple
 
 import msgspec
 
+from pgherd.api.operation import Phase
+from pgherd.client.operations import requests
 from pgherd.client.queries import rows
 from pgherd.client.session import ReadingSession, Session
 from pgherd.client.views.members import Members
@@ -96,6 +98,13 @@ async def undecided_copies(session: ReadingSession, members: Members) -> list[Co
     return list((copies | {one.identifier: one for one in records}).values())
 
 
+async def is_from_rollback(session: ReadingSession, name: str) -> bool:
+    """True if the operations show that a rollback has set the previous data aside, which then has the later writes."""
+    done = (one for one in await requests.of_cluster(session, name) if one.status.phase == Phase.SUCCEEDED)
+    switches = (one for one in done if one.kind.replaces_data and one.spec.arguments.get("check") != "true")
+    return next((one.spec.action == "Revert" for one in switches if one.status.steps), False)
+
+
 async def rollback_outlook(session: Session, name: str, members: Members) -> RollbackOutlook:
     """Ask the primary what a rollback would lose. Raises PgherdError if its statistics cannot be read."""
     leader = members.leader
@@ -105,6 +114,8 @@ async def rollback_outlook(session: Session, name: str, members: Members) -> Rol
     told = []
     if previous is not None and previous.version:
         told.append(Paragraph(f"The previous data of {name} has PostgreSQL {previous.version}."))
+    if reported_by(members.pods) and await is_from_rollback(session, name):
+        told.append(Paragraph("The last rollback set the previous data aside, so this one undoes that rollback."))
     if not reported_by(members.pods):
         told.append(Paragraph(f"No running member of {name} reports previous data."))
         told.append(Paragraph("If one that is away has it, the rollback loses all writes since the switch."))

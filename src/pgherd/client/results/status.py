@@ -11,6 +11,7 @@ from pgherd.client.views.members import MemberRow
 from pgherd.client.views.poolers import PoolerRow
 from pgherd.facts.objects.templates import ListedTemplate
 from pgherd.fields.audit import Audit
+from pgherd.fields.operation_stages import stage_of
 
 
 @dataclass(frozen=True)
@@ -51,6 +52,11 @@ class OperationRow:
     @property
     def title(self) -> str:
         return f"{self.action}, check" if self.is_check else self.action
+
+    @property
+    def is_irreversible(self) -> bool:
+        """True while it runs after its point of no return."""
+        return self.stage is not None and stage_of(self.action, self.stage).is_irreversible
 
     @property
     def progress(self) -> str:

@@ -10,7 +10,7 @@ from pgherd.api.operation import Phase
 from pgherd.client.manifests.apply import change
 from pgherd.client.objects import at_path
 from pgherd.client.recovery.expiry import require_temporary
-from pgherd.client.recovery.previous_data import undecided_copies
+from pgherd.client.recovery.previous_data import is_from_rollback, undecided_copies
 from pgherd.client.recovery.temporary_clone import expiry_annotations, is_writable
 from pgherd.client.transfers.state import read_state
 from pgherd.client.views.overview import find, overview
@@ -51,6 +51,7 @@ async def cluster(request: PageRequest) -> Page:
         endpoints.append((service.name, "read only" if replicas else access, not replicas))
     annotations = seen.resource["metadata"].get("annotations") or {}
     resource = request.console.changes.caches.get(POSTGRESQLS, *key)
+    undecided = await undecided_copies(session, seen.members)
     return Page(
         "cluster.html",
         {
@@ -66,7 +67,8 @@ async def cluster(request: PageRequest) -> Page:
             "expires": expiry_of(annotations),
             "lifetime": lifetime_of(annotations),
             "menu": MENU,
-            "undecided": await undecided_copies(session, seen.members),
+            "undecided": undecided,
+            "is_from_rollback": bool(undecided) and await is_from_rollback(session, key.name),
             "moves": moves,
             "closed": closed,
             "members": seen.members,
