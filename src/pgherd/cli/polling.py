@@ -26,16 +26,23 @@ from pgjobs.keys import SHORT_REPLAY
 
 T = TypeVar("T")
 
-PAUSE, LONG_PAUSE = 0.3, 1.0
+SHORT_PAUSE, PAUSE, LONG_PAUSE = 0.1, 0.3, 1.0
+LATE_BY = 0.01
+"""The share of a wait by which polling may prolong it."""
 
 
-async def until(poll: Callable[[], Awaitable[T | None]], seconds: float, otherwise: str) -> T:
+def pause_since(began: float, shortest: float, longest: float) -> float:
+    """Return the seconds until the next poll of a wait that began at this monotonic time. They grow with the wait."""
+    return min(longest, max(shortest, LATE_BY * (time.monotonic() - began)))
+
+
+async def until(poll: Callable[[], Awaitable[T | None]], seconds: float, otherwise: str, pause: float = PAUSE) -> T:
     """Poll until the result is not None. Raises PgherdError with ``otherwise`` on timeout.
 
     An unreachable or overloaded server is retried.
     """
     trouble = ""
-    async for _ in attempts(seconds, PAUSE):
+    async for _ in attempts(seconds, pause):
         try:
             if (answer := await poll()) is not None:
                 return answer
@@ -61,6 +68,7 @@ async def _report_until(
     session: Session, cluster: str, reached: Callable[[], Awaitable[bool]], patient_until: float
 ) -> None:
     said: set[str] = set()
+    began = time.monotonic()
     while True:
         present: set[str] = set()
         with suppress(Unreachable, Overloaded):
@@ -81,7 +89,7 @@ async def _report_until(
         for line in sorted(present - said):
             note(f"  {line}")
         said = present or said
-        await asyncio.sleep(LONG_PAUSE)
+        await asyncio.sleep(pause_since(began, PAUSE, LONG_PAUSE))
 
 
 def _warn_of_missing_files(resource: Object) -> None:

@@ -6,6 +6,7 @@ The operator runs the operation even if the command exits. Each confirmation nam
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -13,7 +14,7 @@ from typing import Any
 from pgherd.cli import output
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.output import Format
-from pgherd.cli.polling import on_interrupt, time_limit
+from pgherd.cli.polling import PAUSE, SHORT_PAUSE, on_interrupt, pause_since, time_limit
 from pgherd.client.objects import at_path, conditions_of
 from pgherd.client.operations import requests
 from pgherd.client.operations.long_transactions import long_transactions
@@ -28,8 +29,6 @@ from pgherd.fields.operation_kinds import KINDS
 from pgherd.kube.resources import POSTGRES_OPERATIONS
 from pgherd.plan.steps import describe_impact
 
-PAUSE = 0.3
-"""Polling interval in seconds."""
 TAKEN_UP_WITHIN = 20.0
 """Seconds before warning that no operator has picked up the operation."""
 
@@ -187,9 +186,8 @@ async def follow(
 
 
 async def _follow(session: LightSession, operation: PostgresOperation, results: output.Results) -> PostgresOperation:
-    loop = asyncio.get_running_loop()
     _record(results, session, operation)
-    message, begin, warned = "", loop.time(), False
+    message, begin, warned = "", time.monotonic(), False
     while True:
         try:
             async for present in requests.progress(session, operation):
@@ -198,14 +196,14 @@ async def _follow(session: LightSession, operation: PostgresOperation, results: 
                 if status.message and status.message != message:
                     message = status.message
                     output.note(f"  {message}")
-                if not status.phase and not warned and loop.time() > begin + TAKEN_UP_WITHIN:
+                if not status.phase and not warned and time.monotonic() > begin + TAKEN_UP_WITHIN:
                     warned = True
                     output.note("  no operator has picked it up yet. To fix: pgherd doctor", style="yellow")
-                await asyncio.sleep(0 if present.is_finished else PAUSE)
+                await asyncio.sleep(0 if present.is_finished else pause_since(begin, SHORT_PAUSE, PAUSE))
             break
         except (Unreachable, Overloaded):
             await asyncio.sleep(PAUSE)
     if present.status.phase != "Succeeded":
         raise PgherdError(f"{present.spec.action} failed: {present.status.message}")
-    output.say(f"{present.spec.action}: {present.status.message}, {loop.time() - begin:.1f} s after the request")
+    output.say(f"{present.spec.action}: {present.status.message}, {time.monotonic() - begin:.1f} s after the request")
     return present

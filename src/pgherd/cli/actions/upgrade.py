@@ -17,7 +17,7 @@ from pgherd.cli.changes.plan import PlanOptions, show_scenario
 from pgherd.cli.invocation import Invocation, confirm
 from pgherd.cli.operator_delay import reporting_delays
 from pgherd.cli.output import Format
-from pgherd.cli.polling import time_limit, until
+from pgherd.cli.polling import SHORT_PAUSE, time_limit, until
 from pgherd.cli.selection import ClusterSelection, rollout_groups
 from pgherd.client.manifests.edit import ManifestEdit
 from pgherd.client.operations import requests
@@ -163,7 +163,7 @@ async def _upgrade_in_place(session: Session, name: str, target: Target, results
 
     late = f"the operator has not started the upgrade of {name}; pgherd status {name} shows why"
     async with reporting_delays(session, name):
-        operation = await until(started, TAKEN_UP_WITHIN, late)
+        operation = await until(started, TAKEN_UP_WITHIN, late, SHORT_PAUSE)
     await follow(session, operation, results)
 
 
