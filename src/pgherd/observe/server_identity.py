@@ -7,8 +7,10 @@ verified, and the user is warned. Forcing this fallback requires write access to
 
 from __future__ import annotations
 
+import functools
 import posixpath
 import ssl
+import time
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any
@@ -21,6 +23,8 @@ from pgherd.facts.secret import Secret
 
 AT_ANY_TIME = 0x200000
 """OpenSSL's X509_V_FLAG_NO_CHECK_TIME, for which Python has no name: a certificate that has expired can be read."""
+REMEMBERED, TRUSTED_FOR = 256, 10.0
+"""The number of results that are kept, and the seconds of a period. A handshake costs as much as planning a pass."""
 FIX = "provide the CA that signed the certificate; until then sessions are encrypted and not verified"
 
 
@@ -37,7 +41,7 @@ def identity(
     if not (chain and key and authority):
         return None
     try:
-        certificate = _verified(chain.reveal(), key, _client(authority.reveal()))
+        certificate = _trusted(chain, key, authority, int(time.time() // TRUSTED_FOR))
     except (ssl.SSLError, ValueError) as error:
         reason = getattr(error, "verify_message", "") or getattr(error, "reason", "") or type(error).__name__
         return Fault("spec.tls.caFile", f"does not verify the certificate of the database ({reason})", FIX)
@@ -46,16 +50,25 @@ def identity(
     return ServerIdentity(name.replace("*", cluster, 1), authority.reveal()) if name else None
 
 
+@functools.lru_cache(REMEMBERED)
+def _trusted(chain: Secret, key: Secret, authority: Secret, _period: int) -> Mapping[str, Any]:
+    """Like :func:`_verified`. A success counts for one period, because any certificate of the chain can expire."""
+    return _verified(chain.reveal(), key, _client(authority.reveal()))
+
+
 def expiry(tls: Tls, certificates: Mapping[str, Secret], authorities: Mapping[str, Secret]) -> float | None:
     """Return the earliest expiry of the certificate and its CAs as a Unix timestamp, or None if it is unusable."""
     chain, key = _pair(tls, certificates)
-    if not (chain and key):
-        return None
+    return _expiry(chain, key, _authority(tls, authorities)) if chain and key else None
+
+
+@functools.lru_cache(REMEMBERED)
+def _expiry(chain: Secret, key: Secret, authority: Secret | None) -> float | None:
     try:
         client = _client(chain.reveal())  # trusted by itself, whoever has signed it
         client.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN | AT_ANY_TIME
         certificate = _verified(chain.reveal(), key, client)
-        if authority := _authority(tls, authorities):
+        if authority:
             with suppress(ssl.SSLError, ValueError, TypeError):
                 client.load_verify_locations(cadata=authority.reveal())
         return _end_of_chain(certificate, client.get_ca_certs())

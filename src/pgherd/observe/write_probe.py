@@ -17,7 +17,10 @@ from pgherd.errors import PgherdError
 from pgherd.postgres.connection import Address, connect, fetch
 
 EVERY = 0.02
-"""Seconds between two writes, and before a member is tried again."""
+"""Seconds between two writes."""
+PRECISION, LONGEST_RETRY = 0.04, 0.25
+"""A member is tried again after this share of the time since its last session, and at most these seconds. Each attempt
+costs the operator and a starting server some milliseconds."""
 CONNECT_TIMEOUT = 2
 """Seconds until a member that does not answer is tried again: its pod may be gone."""
 START_WITHIN = 2
@@ -63,6 +66,7 @@ class WriteProbe:
                 await asyncio.sleep(EVERY)
 
     async def _write_to(self, address: Address) -> None:
+        answered = _now()
         while True:
             led = False
             try:
@@ -78,11 +82,12 @@ class WriteProbe:
                             led = True
                             self._wrote()
                         self._tried[address.host].set()
+                        answered = _now()
                         await asyncio.sleep(EVERY)
             except PgherdError:
                 self._lost = self._lost or led
                 self._tried[address.host].set()
-            await asyncio.sleep(EVERY)
+            await asyncio.sleep(min(LONGEST_RETRY, max(EVERY, PRECISION * (_now() - answered))))
 
     def _wrote(self) -> None:
         now = _now()
