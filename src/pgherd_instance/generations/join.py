@@ -37,6 +37,7 @@ import psycopg
 from patroni.dcs import Cluster
 
 from pgarchive.history import Generation, SwitchKind
+from pgarchive.system.waiting import within
 from pgherd_instance.config.environment import Role
 from pgherd_instance.dcs.client import Dcs, wait
 from pgherd_instance.generations import (
@@ -69,6 +70,8 @@ WAL = 64 * 1024 * 1024
 """Extra bytes for the WAL that is written during the copy."""
 KEEPER_LEADS_WITHIN = 60.0
 """Seconds for which a replica leaves a rollback to the member that kept the previous data, which may have more rows."""
+PROMOTED_WITHIN = 2.0
+"""Seconds for which a session awaits the leader's promotion, because a query costs less than a new login."""
 EXISTS = "SELECT (pg_catalog.pg_stat_file(%s, true)).size IS NOT NULL"
 READ = "SELECT pg_catalog.pg_read_binary_file(%s, %s, %s, true)"
 ABOUT = """
@@ -213,6 +216,7 @@ def _leader(layout: InstanceLayout, cluster: Cluster, desired: str) -> Leader | 
     try:
         login = {"user": layout.superuser.name, "password": layout.superuser.password}
         server = sessions.connect(member.conn_url, "postgres", connect_timeout=5, **login)
+        within(PROMOTED_WITHIN, lambda: not sessions.value(server, sessions.IS_REPLICA), pause=0.05)
         row = server.execute(ABOUT, (int(desired),)).fetchone()
     except psycopg.Error as error:
         logger.info("leader %s: %s", member.name, str(error).strip())
