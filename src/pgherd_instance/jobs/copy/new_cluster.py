@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -33,8 +33,10 @@ LIMITS = (
 )  # fmt: skip
 
 
-def create_cluster(layout: InstanceLayout, target: str, conninfo: str) -> None:
-    """Create ``layout.new``, compatible with the server at ``conninfo``.
+def create_cluster(
+    layout: InstanceLayout, target: str, conninfo: str, unused_timeline: Callable[[str], int] = timelines.unused
+) -> None:
+    """Create ``layout.new``, compatible with the server at ``conninfo``. ``unused_timeline`` is asked last.
 
     :raises InstanceError: ``initdb`` failed.
     """
@@ -52,7 +54,7 @@ def create_cluster(layout: InstanceLayout, target: str, conninfo: str) -> None:
         stream.write(configuration)
     cached_configuration.copy(layout.data, layout.new)
     # Doing this now adds no downtime. pg_upgrade never lowers the timeline.
-    if timeline := timelines.unused(target):
+    if timeline := unused_timeline(target):
         timelines.begin(layout, layout.new, target, timeline)
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent import futures
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from msgspec import structs
 from patroni.dcs import Cluster
@@ -18,6 +20,8 @@ from pgherd_instance.config.access_rules import RuleSources
 from pgherd_instance.config.environment import Environment, parse
 from pgherd_instance.config.extension_images import declared
 from pgherd_instance.dcs.client import Dcs, is_paused
+from pgherd_instance.dcs.connect import in_background
+from pgherd_instance.generations import timelines
 from pgherd_instance.generations.journal import Journal, Kind
 from pgherd_instance.jobs.bootstrap import own_extensions
 from pgherd_instance.jobs.copy.new_cluster import create_cluster
@@ -42,6 +46,8 @@ MAX_LAG = 16 * 1024 * 1024
 """Bytes that a replica may be behind before the primary stops (spec lifecycle 6.4)."""
 CATCH_UP = 30.0
 """Seconds that a replica gets to come within that limit. A mere switch of the WAL segment can exceed it briefly."""
+CLEANS_UP_WITHIN = 2.0
+"""Seconds. A store that does not answer must not delay a cancellation for minutes."""
 
 FindObstacles = Callable[[str, Declared], Iterable[obstacles.Obstacle]]
 """Finds the obstacles that only one method of upgrading has. Its first argument is the primary's connection string."""
@@ -72,14 +78,15 @@ def check(job: Job, request: Journal, of_method: FindObstacles) -> SchemaChecks:
     if own_extensions.drop(conninfo, Path(share) / "extension"):
         (layout.directory / own_extensions.NOTE).touch()
     manifest = _declared(job)
-    problems = [*map(str, obstacles.find(conninfo, request.target, Path(share) / "extension", manifest))]
-    problems += map(str, of_method(conninfo, manifest))
     copies = request.kind is Kind.LOGICAL
-    problems += map(str, older_target.find(conninfo, layout.bin_dir(request.target), upgrades_copy=copies))
-    problems += make_disk_space(layout, conninfo, copies=copies)
-    problems += archive_trial.find(conninfo, request.target)
-    # Continue despite problems, so that pg_upgrade's obstacles are reported together with ours.
-    create_cluster(layout, request.target, conninfo)
+    with _asking_archive(conninfo, request.target) as archive:
+        problems = [*map(str, obstacles.find(conninfo, request.target, Path(share) / "extension", manifest))]
+        problems += map(str, of_method(conninfo, manifest))
+        problems += map(str, older_target.find(conninfo, layout.bin_dir(request.target), upgrades_copy=copies))
+        problems += make_disk_space(layout, conninfo, copies=copies)
+        # Continue despite problems, so that pg_upgrade's obstacles are reported together with ours.
+        create_cluster(layout, request.target, conninfo, lambda _: archive.result().unused_timeline)
+        problems += archive.result().problems
     if not copies:
         problems += map(str, obstacles.of_sort_order(conninfo, layout, request.target))
     config = store.read().config
@@ -90,6 +97,21 @@ def check(job: Job, request: Journal, of_method: FindObstacles) -> SchemaChecks:
     if problems:
         raise Refused("; ".join(dict.fromkeys(problems)))
     return of_schema
+
+
+class _NewArchive(NamedTuple):
+    problems: list[str]
+    unused_timeline: int
+
+
+@contextlib.contextmanager
+def _asking_archive(conninfo: str, target: str) -> Iterator[futures.Future[_NewArchive]]:
+    """Wait for the store in a thread. After an error or a cancellation, it gets a moment to remove its test object."""
+    answer = in_background(lambda: _NewArchive(archive_trial.find(conninfo, target), timelines.unused(target)))
+    try:
+        yield answer
+    finally:
+        futures.wait([answer], CLEANS_UP_WITHIN)
 
 
 def _declared(job: Job) -> Declared:
