@@ -7,9 +7,10 @@ from dataclasses import replace
 
 import pytest
 
+from pgherd.facts.secret import Secret
 from pgherd.observe import write_probe
 from pgherd.observe.write_probe import SLOW, WriteProbe
-from pgherd.postgres.connection import connect, fetch
+from pgherd.postgres.connection import Address, connect, fetch
 from tests.support.host.addresses import free_port
 from tests.support.host.polling import PATIENCE, until
 from tests.support.servers.postgresql_server import running_server
@@ -39,6 +40,21 @@ async def test_a_commit_that_still_waits_for_its_standby_counts():
             await until(lambda: fetch(conn, "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'SyncRep'"))
             await asyncio.sleep(LONG)
             assert probe.stop() >= LONG
+
+
+async def test_a_member_that_stays_down_is_tried_less_often():
+    attempts = []
+
+    def refuse(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        attempts.append(None)
+        writer.close()
+
+    async with await asyncio.start_server(refuse, "127.0.0.1", 0) as listener:
+        address = Address(host="127.0.0.1", port=listener.sockets[0].getsockname()[1], user="app", password=Secret("x"))
+        probe = WriteProbe(lambda: [address])
+        await asyncio.sleep(3)
+        assert probe.stop() is None
+    assert 0 < len(attempts) < 80, "fifty each second would be 150"
 
 
 async def test_a_step_waits_for_the_first_commit_but_not_for_a_member_that_is_down(monkeypatch):

@@ -43,9 +43,7 @@ async def cluster(request: PageRequest) -> Page:
     closed = next((move.closed for move in moves if move.closed), "")
     is_read_only = seen.status.standby_data or not is_writable(seen.resource)
     access = closed or ("read only" if is_read_only else "read and write")
-    endpoints = [
-        (pooler.name, closed or f"{pooler.pods} pods, {access}", True) for pooler in seen.status.poolers[:1]
-    ]
+    endpoints = [(pooler.name, closed or f"{pooler.pods} pods, {access}", True) for pooler in seen.status.poolers[:1]]
     for service in seen.status.services[:2]:
         replicas = service.name.endswith("-repl")
         endpoints.append((service.name, "read only" if replicas else access, not replicas))

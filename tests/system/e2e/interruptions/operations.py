@@ -82,7 +82,7 @@ def _has_other_data(scene: Scene) -> bool:
 
 
 def _upgrade(scene: Scene) -> None:
-    """Upgrades and restores begin as they do with GitOps. The commands would run all checks twice."""
+    """Upgrades and restores begin as they do with GitOps."""
     scene.note("spec.postgresql.version is raised")
     scene.cluster.change(postgresql={"version": "18"})
 
