@@ -43,10 +43,10 @@ async def test_a_commit_that_still_waits_for_its_standby_counts():
 
 
 async def test_a_member_that_stays_down_is_tried_less_often():
-    attempts = []
+    connections = []
 
     def refuse(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        attempts.append(None)
+        connections.append(None)
         writer.close()
 
     async with await asyncio.start_server(refuse, "127.0.0.1", 0) as listener:
@@ -54,7 +54,7 @@ async def test_a_member_that_stays_down_is_tried_less_often():
         probe = WriteProbe(lambda: [address])
         await asyncio.sleep(3)
         assert probe.stop() is None
-    assert 0 < len(attempts) < 80, "fifty each second would be 150"
+    assert 0 < len(connections) < 160, "each attempt makes two, so fifty attempts a second would make 300"
 
 
 async def test_a_step_waits_for_the_first_commit_but_not_for_a_member_that_is_down(monkeypatch):
