@@ -13,7 +13,7 @@ import signal
 import sys
 from typing import TextIO
 
-from pgherd.cli import collector
+from pgherd.cli import collector, dataclass_methods
 
 
 def main() -> None:
@@ -29,6 +29,7 @@ def main() -> None:
     for stream in (sys.stdout, sys.stderr):
         _accept_all_text(stream)
     collector.postpone()
+    dataclass_methods.defer()
     from pgherd.cli.application import application
     from pgherd.cli.failures import guarded
 
