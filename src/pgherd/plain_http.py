@@ -14,9 +14,11 @@ from collections.abc import Iterable, Mapping
 from contextlib import closing
 from dataclasses import dataclass
 from ipaddress import ip_address
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-import h11
+if TYPE_CHECKING:
+    import h11
 
 CONNECT_WITHIN = 10.0
 """Seconds, TLS included."""
@@ -126,6 +128,8 @@ class HttpConnection:
 
     async def request(self, method: str, url: str, headers: Iterable[tuple[str, str]], body: bytes = b"") -> Answer:
         """Raises OSError if there is no valid response. After any exception, the connection must be closed."""
+        import h11  # the users of aiohttp import this module only for its constants
+
         parts = urlsplit(url)
         target = f"{parts.path or '/'}?{parts.query}" if parts.query else parts.path or "/"
         fields = [("Host", parts.netloc), *headers, *([("Content-Length", str(len(body)))] if body else [])]
@@ -139,6 +143,8 @@ class HttpConnection:
             raise ConnectionError(f"the message is truncated or not HTTP: {type(error).__name__}") from None
 
     async def _answer(self, http: h11.Connection) -> Answer:
+        import h11
+
         body = bytearray()
         while http.their_state in (h11.SEND_RESPONSE, h11.SEND_BODY):
             event = http.next_event()

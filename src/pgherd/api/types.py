@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from datetime import timedelta
+from functools import cache, partial
 from typing import Annotated, Any, Literal, get_args
 
 from pydantic import AfterValidator, BeforeValidator, Field, PlainSerializer, SecretStr
@@ -72,10 +73,10 @@ def compiled(pattern: str) -> re.Pattern[str]:
 
 def matching(pattern: str, meaning: str, fix: str) -> Callable[[str], str]:
     """Return a validator for a pattern, with a readable error message."""
-    expression = compiled(pattern)
+    expression = cache(partial(compiled, pattern))  # most manifests use few of the patterns
 
     def check(value: str) -> str:
-        if not expression.fullmatch(value):
+        if not expression().fullmatch(value):
             raise problem(f"is not {meaning}", fix)
         return value
 

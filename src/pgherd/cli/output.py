@@ -2,12 +2,13 @@
 
 Output is wrapped and coloured only on a terminal, so piped output works with ``cut`` and ``diff``.
 
-Rich is imported lazily, because the import takes as long as rendering a cluster.
+Rich is imported only for a terminal, because its import takes a tenth of the time of a quick command.
 """
 
 from __future__ import annotations
 
 import json
+import os
 import sys
 import textwrap
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -15,7 +16,7 @@ from contextlib import contextmanager
 from enum import StrEnum
 from functools import cache
 from itertools import compress, product, zip_longest
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TextIO, TypeVar
 
 from pgherd.cli.printed_commands import PrintedCommands
 
@@ -51,6 +52,7 @@ CONTROL = {code: f"\\x{code:02x}" for code in (*range(32), *range(127, 160)) if 
 Errors, events and logs repeat untrusted role and table names, which must not be able to hide or forge a line.
 """
 
+_FORCE_TERMINAL = ("FORCE_COLOR", "TTY_COMPATIBLE")
 _commands = PrintedCommands()
 _is_reserved = False
 
@@ -72,6 +74,35 @@ def errors() -> Console:
     from rich.console import Console
 
     return Console(stderr=True, highlight=False, soft_wrap=True)
+
+
+def is_terminal() -> bool:
+    """True if the text for users goes to a terminal."""
+    return not _is_plain(_stream(is_error=False)) and console().is_terminal
+
+
+def _stream(*, is_error: bool) -> TextIO:
+    return sys.stderr if is_error or _is_reserved else sys.stdout
+
+
+def _is_plain(stream: TextIO | None) -> bool:
+    """True for a file or pipe that no variable declares to be a terminal."""
+    return stream is not None and not stream.isatty() and not any(map(os.environ.get, _FORCE_TERMINAL))
+
+
+def _print(*parts: tuple[str, str], style: str = "", is_error: bool = False) -> None:
+    """Print one line from texts with their styles."""
+    screen, stream = errors if is_error else console, _stream(is_error=is_error)
+    if not _is_plain(stream):
+        from rich.text import Text
+
+        screen().print(Text.assemble(*parts, style=style))
+        return
+    try:
+        stream.write("".join(text for text, _ in parts).expandtabs() + "\n")
+        stream.flush()
+    except BrokenPipeError:
+        screen().on_broken_pipe()
 
 
 @contextmanager
@@ -141,7 +172,7 @@ def manifest(value: Mapping[str, Any]) -> None:
 
 def block(text: str) -> None:
     """Print lines that users copy or save, exactly as they are."""
-    (sys.stderr if _is_reserved else sys.stdout).write(text)
+    _stream(is_error=False).write(text)
 
 
 def data(value: Any, form: Format) -> None:
@@ -163,7 +194,7 @@ def table(headers: Sequence[str], rows: Sequence[Sequence[object]], *, optional:
     """
     lines = [list(headers), *([_cell(value) for value in row] for row in rows)]
     columns = list(zip(*lines, strict=True))
-    available = console().width if console().is_terminal else sys.maxsize
+    available = console().width if is_terminal() else sys.maxsize
     omissible = [*(header for header, *cells in columns if cells and not any(cells)), *optional]
     for min_width, count in product(MIN_WIDTHS, range(len(omissible) + 1)):
         kept = [column for column in columns if column[0] not in omissible[:count]]
@@ -199,13 +230,9 @@ def _print_columns(columns: Sequence[Sequence[str]], widths: Sequence[int], avai
 
 
 def _print_line(cells: Sequence[str], widths: Sequence[int], style: str) -> None:
-    from rich.text import Text
-
-    text = Text(style=style)
     last = max((column for column, cell in enumerate(cells) if cell), default=0)
-    for column, cell in enumerate(cells[: last + 1]):
-        text.append(cell if column == last else cell.ljust(widths[column] + GAP), style=_style(cell))
-    console().print(text)
+    padded = [*(cell.ljust(width + GAP) for cell, width in zip(cells[:last], widths, strict=False)), cells[last]]
+    _print(*zip(padded, map(_style, cells), strict=False), style=style)
 
 
 def _print_records(headers: Sequence[str], rows: Sequence[Sequence[str]], available: int) -> None:
@@ -226,16 +253,12 @@ def _folded(cell: str, width: int) -> list[str]:
 
 def say(message: str = "", style: str = "") -> None:
     """Print one line of the result on standard output."""
-    from rich.text import Text
-
-    console().print(Text(shown(message), style=style))
+    _print((shown(message), style))
 
 
 def verbatim(text: str, style: str = "") -> None:
     """Print text from a database as exactly one line. Anything in it that looks like a command stays as it is."""
-    from rich.text import Text
-
-    console().print(Text(one_line(text), style=style))
+    _print((one_line(text), style))
 
 
 def warn(text: str) -> None:
@@ -244,9 +267,7 @@ def warn(text: str) -> None:
 
 def note(message: str, style: str = "") -> None:
     """Print one line of progress or a warning on standard error."""
-    from rich.text import Text
-
-    errors().print(Text(shown(message), style=style))
+    _print((shown(message), style), is_error=True)
 
 
 def not_seen(sentence: str) -> None:
@@ -256,14 +277,11 @@ def not_seen(sentence: str) -> None:
 
 def heading(title: str, details: Mapping[str, object]) -> None:
     """Print a title followed by ``name: value`` lines. Empty values are omitted."""
-    from rich.markup import escape
-    from rich.text import Text
-
-    console().print(f"[bold]{escape(title)}[/bold]")
+    _print((harmless(title), "bold"))
     shown = {name: value for name, value in details.items() if value not in ("", None)}
     width = max((len(name) for name in shown), default=0)
     for name, value in shown.items():
-        console().print(Text(harmless(f"  {name + ':':<{width + 1}} {value}")))
+        _print((harmless(f"  {name + ':':<{width + 1}} {value}"), ""))
 
 
 def shown(message: str) -> str:

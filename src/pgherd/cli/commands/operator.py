@@ -6,7 +6,7 @@ from typing import Annotated
 
 import typer
 
-from pgherd.cli.arguments import Output
+from pgherd.cli.arguments import Labels, Output
 from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 from pgherd.cli.results import prints
@@ -67,11 +67,12 @@ def doctor(
     everywhere: Annotated[
         bool, typer.Option("--all-namespaces", "-A", help="Check the clusters of all namespaces.")
     ] = False,
+    labels: Labels = None,
 ) -> None:
     """Check this machine and the Kubernetes cluster for missing requirements."""
     from pgherd.cli.inspection import doctor as doctor_
 
-    run(doctor_.show(context.obj, output, machine=machine, cluster=cluster, everywhere=everywhere))
+    run(doctor_.show(context.obj, output, machine=machine, cluster=cluster, everywhere=everywhere, labels=labels or ""))
 
 
 def crd() -> None:

@@ -17,13 +17,19 @@ API_SERVER = "API server"
 
 
 async def show(
-    invocation: Invocation, form: Format, *, machine: bool | None, cluster: bool, everywhere: bool = False
+    invocation: Invocation,
+    form: Format,
+    *,
+    machine: bool | None,
+    cluster: bool,
+    everywhere: bool = False,
+    labels: str = "",
 ) -> None:
     """Print the checks; exit code 1 when something is missing.
 
     By default, this machine is checked unless a Kubernetes cluster other than the local one answers.
     """
-    of_cluster = await _cluster(invocation, everywhere) if cluster else None
+    of_cluster = await _cluster(invocation, everywhere, labels) if cluster else None
     if machine is None:
         machine = invocation.is_local or not _has_answered(of_cluster or [])
     checks = Checks(_machine() if machine else None, of_cluster)
@@ -58,11 +64,11 @@ def _machine() -> list[Check]:
     return list(machine.checks(home, home.choose(None), running=running(home)))
 
 
-async def _cluster(invocation: Invocation, everywhere: bool) -> list[Check]:
+async def _cluster(invocation: Invocation, everywhere: bool, labels: str) -> list[Check]:
     try:
         async with invocation.light_session() as session:
             checks = [check async for check in installation(session)]
             checks += [await rights(session), await operator_settings(session)]
-            return [*checks, *await database_clusters(session, everywhere=everywhere)]
+            return [*checks, *await database_clusters(session, everywhere=everywhere, labels=labels)]
     except PgherdError as error:
         return [Check(API_SERVER, CheckState.MISSING, str(error), "check the kubeconfig, or run pgherd up")]

@@ -117,7 +117,7 @@ def _has_no_backups(cluster: Object) -> bool:
 
 
 def _is_narrow(form: Format) -> bool:
-    return output.console().is_terminal and form is not Format.WIDE
+    return output.is_terminal() and form is not Format.WIDE
 
 
 def _waiting(clusters: list[dict[str, Any]]) -> Counter[str]:

@@ -55,7 +55,7 @@ def _print(whole: ClusterStatus, form: Format) -> None:
     status = shortened(whole) if is_short else whole
     details = {name: text for name, text in _details(whole).items() if not (is_short and name in ROUTINE_DETAILS)}
     output.heading(f"postgresql {status.namespace}/{status.name}", details)
-    has_topics = output.console().is_terminal and form is not Format.WIDE and status.conditions
+    has_topics = output.is_terminal() and form is not Format.WIDE and status.conditions
     events = status.events
     if has_topics:
         topics = by_topic(whole.conditions, has_replicas=len(whole.members) != 1)

@@ -19,7 +19,6 @@ from pgherd.client.manifests.recommended import missing
 from pgherd.client.objects import Object, at_path
 from pgherd.client.queries import json_values
 from pgherd.client.session import LightSession
-from pgherd.client.views.defaults import read_defaults
 from pgherd.client.views.members import CONTAINER, Members, dynamic_configuration, read_members
 from pgherd.client.views.overview import find
 from pgherd.client.views.performance import current_statements, named
@@ -27,9 +26,10 @@ from pgherd.client.views.server_age import on_age, read_versions
 from pgherd.client.views.stopped import no_server
 from pgherd.desired.streams.replication import slot_name
 from pgherd.errors import Forbidden, PgherdError
+from pgherd.facts.records.inheritance import inherits_nothing
 from pgherd.facts.unknown import Unknown
 from pgherd.kube.reader import Selection
-from pgherd.kube.resources import PODS, POSTGRESQLS
+from pgherd.kube.resources import PODS, POSTGRESQLS, STATEFUL_SETS
 from pgjobs.keys import CLONE_UNTIL
 from pgjobs.writer import record_in
 
@@ -100,7 +100,13 @@ def on_settings(name: str, spec: Mapping[str, Any], kept: Container[str] = ()) -
 
 
 async def _kept_defaults(session: LightSession, resource: Object, found: Care) -> frozenset[str]:
+    """Only an older or adopted cluster needs the models, whose import would double the time of ``advise``."""
     try:
+        statefulset = await session.kube.find(STATEFUL_SETS.at(session.namespace, resource["metadata"]["name"]))
+        if statefulset and not statefulset.metadata.adoptable and inherits_nothing(statefulset.metadata.annotations):
+            return frozenset()
+        from pgherd.client.views.defaults import read_defaults
+
         return (await read_defaults(session, resource)).kept
     except PgherdError as error:
         found.unseen.append(f"the cluster's defaults: {error}")

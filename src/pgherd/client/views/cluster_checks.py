@@ -8,8 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from pgherd.api.crd import crds
-from pgherd.api.release import with_release
+from pgherd import __version__
 from pgherd.api.types import KUBERNETES_VERSIONS
 from pgherd.client.objects import conditions_of
 from pgherd.client.permissions import Right, may
@@ -22,7 +21,6 @@ from pgherd.client.views.server_age import on_age, read_versions
 from pgherd.conditions.details import details_of
 from pgherd.errors import Forbidden, KubernetesError, NotFound, PgherdError
 from pgherd.facts.deletion_protection import has_policies, is_protected
-from pgherd.facts.objects import fingerprint
 from pgherd.kube.optional import is_served
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import (
@@ -32,27 +30,36 @@ from pgherd.kube.resources import (
     CUSTOM_RESOURCE_DEFINITIONS,
     LEASES,
     OPERATOR_CONFIGURATIONS,
-    OPTIONAL,
     PODS,
     POLICY_BINDINGS,
+    POSTGRES_DATABASES,
     POSTGRES_OPERATIONS,
+    POSTGRES_TEAMS,
     POSTGRESQLS,
     SECRETS,
     STATEFUL_SETS,
     Resource,
 )
-from pgjobs.keys import APPLIED, ONLY_COPY
+from pgjobs.keys import ONLY_COPY, RELEASE
 
 LISTED = 3
 """Number of missing permissions that a check names."""
 CLUSTERS_AT_ONCE = 8
+DEFINED: tuple[Resource[Any], ...] = (
+    POSTGRESQLS,
+    OPERATOR_CONFIGURATIONS,
+    POSTGRES_TEAMS,
+    POSTGRES_OPERATIONS,
+    POSTGRES_DATABASES,
+)
+"""The kinds whose definitions pgherd installs."""
 
 
 async def installation(session: LightSession) -> AsyncIterator[Check]:
     """Check the API server's version and the CRDs. Raises PgherdError if the server is unreachable."""
     yield _version(await session.kube.server_version(), session.server)
-    for definition in crds():
-        yield await _definition(session, definition["metadata"]["name"], fingerprint.intent(with_release(definition)))
+    for resource in DEFINED:
+        yield await _definition(session, resource)
 
 
 def _version(text: str, server: str) -> Check:
@@ -64,28 +71,26 @@ def _version(text: str, server: str) -> Check:
     return Check("API server", CheckState.WARNING, server_version, f"pgherd is tested with Kubernetes {supported}")
 
 
-async def _definition(session: LightSession, name: str, intent: str) -> Check:
-    title = f"definition {name.partition('.')[0]}"
+async def _definition(session: LightSession, resource: Resource[Any]) -> Check:
+    title = f"definition {resource.plural}"
     try:
-        definition = await session.kube.get(CUSTOM_RESOURCE_DEFINITIONS.at("", name))
+        definition = await session.kube.get(CUSTOM_RESOURCE_DEFINITIONS.at("", resource.name))
     except NotFound:
         fix = "pgherd run installs it at startup; or: pgherd crd | kubectl apply --server-side -f -"
         return Check(title, CheckState.WARNING, "not installed", fix)
     except Forbidden:
-        return await _discovered(session, title, name)
+        return await _discovered(session, title, resource)
     except KubernetesError as error:
         return Check(title, CheckState.WARNING, str(error), "try again")
-    if definition.metadata.annotations.get(APPLIED) == intent:
+    if definition.metadata.annotations.get(RELEASE) == __version__:
         return Check(title, CheckState.OK, "up to date")
     return Check(
         title, CheckState.OK, "another version is installed; pgherd run updates it unless CRD registration is off"
     )
 
 
-async def _discovered(session: LightSession, title: str, name: str) -> Check:
+async def _discovered(session: LightSession, title: str, resource: Resource[Any]) -> Check:
     """Check a definition that the user may not read."""
-    resources: tuple[Resource[Any], ...] = (POSTGRESQLS, OPERATOR_CONFIGURATIONS, *OPTIONAL)
-    resource = next(one for one in resources if one.name == name)
     if await is_served(session.kube, resource):
         return Check(title, CheckState.OK, "installed; you may not read its version")
     return Check(title, CheckState.WARNING, "not installed", "ask an administrator to install pgherd")
@@ -152,35 +157,49 @@ async def operator_settings(session: LightSession) -> Check:
     return Check("settings", CheckState.OK, settings.source)
 
 
-async def database_clusters(session: LightSession, *, everywhere: bool) -> list[Check]:
-    """Check the clusters of the session's namespace, or of all. The first row says which."""
+async def database_clusters(session: LightSession, *, everywhere: bool, labels: str = "") -> list[Check]:
+    """Check the clusters with these labels in the session's namespace, or in all. The first row says which."""
+    selected = f"; only clusters with {labels}" if labels else ""
+    if labels and (
+        problem := await _selector_problem(session, Selection("" if everywhere else session.namespace, labels))
+    ):
+        return [Check("clusters", CheckState.MISSING, problem, "correct --selector, or choose a namespace with -n")]
     if not everywhere:
-        scope = Check("namespaces", CheckState.OK, f"only {session.namespace} is checked; -A checks all")
-        return [scope, *await _of_namespace(session)]
+        scope = Check("namespaces", CheckState.OK, f"only {session.namespace} is checked; -A checks all{selected}")
+        return [scope, *await _of_namespace(session, labels)]
     try:
-        clusters = await session.kube.list(POSTGRESQLS, Selection(""))
+        clusters = await session.kube.list(POSTGRESQLS, Selection("", labels))
     except KubernetesError as error:
         return [Check("namespaces", CheckState.MISSING, str(error), "check each namespace with -n")]
-    checks = [Check("namespaces", CheckState.OK, "all are checked")]
+    checks = [Check("namespaces", CheckState.OK, f"all are checked{selected}")]
     for namespace in sorted({cluster.metadata.namespace for cluster in clusters}):
-        found = await _of_namespace(session.in_namespace(namespace))
+        found = await _of_namespace(session.in_namespace(namespace), labels)
         checks += [replace(check, title=f"{check.title} in {namespace}") for check in found]
     return checks
 
 
-async def _of_namespace(session: LightSession) -> list[Check]:
-    return [*await refused_objects(session), *await deletion_policies(session), *await server_ages(session)]
+async def _selector_problem(session: LightSession, selection: Selection) -> str:
+    """A mistyped selector must not pass for clusters without problems."""
+    try:
+        return "" if await session.kube.list(POSTGRESQLS, selection) else f"none has the labels {selection.labels}"
+    except KubernetesError as error:
+        return str(error)
 
 
-async def deletion_policies(session: LightSession) -> list[Check]:
+async def _of_namespace(session: LightSession, labels: str) -> list[Check]:
+    return [one for check in (refused_objects, deletion_policies, server_ages) for one in await check(session, labels)]
+
+
+async def deletion_policies(session: LightSession, labels: str = "") -> list[Check]:
     """Check that the chart's admission policies are installed, if a cluster relies on them."""
     title, protected, bindings = "deletion protection", "", []
     try:
-        clusters = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
+        clusters = await session.kube.list(POSTGRESQLS, Selection(session.namespace, labels))
         names = {one.metadata.name for one in clusters if is_protected(one)}
         with suppress(Forbidden):
             claims = await session.kube.list(CLAIMS, Selection(session.namespace, ONLY_COPY))
-            names |= {claim.metadata.labels[ONLY_COPY] for claim in claims}
+            owners = {claim.metadata.labels[ONLY_COPY] for claim in claims}
+            names |= owners & {one.metadata.name for one in clusters} if labels else owners
         protected = ", ".join(sorted(names))
         with suppress(NotFound):
             bindings = await session.kube.list(POLICY_BINDINGS) if protected else []
@@ -194,10 +213,10 @@ async def deletion_policies(session: LightSession) -> list[Check]:
     return [Check(title, CheckState.WARNING, found, "on Kubernetes 1.30 or later, install them: see docs/deletion.md")]
 
 
-async def refused_objects(session: LightSession) -> list[Check]:
+async def refused_objects(session: LightSession, labels: str = "") -> list[Check]:
     """Repeat the refusals of pods and volumes that the clusters of the session's namespace report."""
     try:
-        clusters = await session.kube.list(POSTGRESQLS.whole(), Selection(session.namespace))
+        clusters = await session.kube.list(POSTGRESQLS.whole(), Selection(session.namespace, labels))
     except KubernetesError:
         return []  # the other checks name a missing definition or permission
     fix = "change the quota, policy or StorageClass that it names, or the manifest"
@@ -211,10 +230,10 @@ async def refused_objects(session: LightSession) -> list[Check]:
     ]
 
 
-async def server_ages(session: LightSession) -> list[Check]:
+async def server_ages(session: LightSession, labels: str = "") -> list[Check]:
     """Check the PostgreSQL versions that run in the session's namespace."""
     try:
-        clusters = await session.kube.list(POSTGRESQLS, Selection(session.namespace))
+        clusters = await session.kube.list(POSTGRESQLS, Selection(session.namespace, labels))
     except KubernetesError as error:
         return [Check("versions", CheckState.WARNING, f"unknown: {error}")]
     limit = asyncio.Semaphore(CLUSTERS_AT_ONCE)

@@ -6,6 +6,7 @@ instead of watching. Anything unreadable, such as unreachable pods or forbidden 
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -308,13 +309,19 @@ def _secrets_not_known(planned: PlannedPass) -> Iterator[str]:
 
 
 async def _fill(session: Session, caches: Caches, key: Key) -> dict[str, str]:
-    """Fill the caches; returns the kinds that may not be listed, and why."""
-    unread = {}
-    for resource in caches.child_resources:
-        try:
-            caches.fill(resource, await _children(session, resource, f"{caches.label}={key.name}"))
-        except (Forbidden, NotFound) as error:
-            unread[resource.kind] = str(error)
+    """Fill the caches; returns the kinds that may not be listed, and why.
+
+    One list after the other would take half a second on a distant API server.
+    """
+    resources, unread = tuple(caches.child_resources), {}
+    lists = (_children(session, resource, f"{caches.label}={key.name}") for resource in resources)
+    for resource, answer in zip(resources, await asyncio.gather(*lists, return_exceptions=True), strict=True):
+        if isinstance(answer, Forbidden | NotFound):
+            unread[resource.kind] = str(answer)
+        elif isinstance(answer, BaseException):
+            raise answer
+        else:
+            caches.fill(resource, answer)
     return unread
 
 

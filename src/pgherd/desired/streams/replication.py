@@ -7,8 +7,11 @@ their tables are merged. Deletes and truncates are not published, because an out
 from __future__ import annotations
 
 from collections.abc import Mapping
+from typing import TYPE_CHECKING
 
-from pgherd.desired.context import Context
+if TYPE_CHECKING:
+    from pgherd.desired.context import Context
+
 
 PREFIX = "fes_"
 

@@ -106,3 +106,8 @@ def record_with_defaults(annotated: Iterable[Mapping[str, str]]) -> Inheritance:
     """Return the first record in these objects' annotations that names the earlier defaults."""
     records = (one[key] for one in annotated for key in (TAKEN_OVER, INHERITANCE) if key in one)
     return next((one for one in map(recorded_inheritance, records) if one.defaults is not None), NOTHING_INHERITED)
+
+
+def inherits_nothing(annotations: Mapping[str, str]) -> bool:
+    """True if an object's record says that its cluster was created with today's defaults."""
+    return TAKEN_OVER not in annotations and record_with_defaults([annotations]).defaults == ()
