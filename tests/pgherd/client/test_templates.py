@@ -7,12 +7,14 @@ from typing import Any
 import pytest
 
 from pgherd.client.views.templates import awaited, cells, consequences, templates_of, tenant_note
+from pgherd.plan.tenants.templates import INTERRUPTED
 from pgjobs.keys import REFRESH_TEMPLATES
 
 TEMPLATES = {"templates": {"shop": {"source": {"name": "acid-shop", "database": "shop"}}}}
 NEW = {"name": "shop", "source": "preview/acid-shop/shop"}
 READY = NEW | {"refreshed": "2026-03-02T03:00:00Z", "size": 2**31, "branches": 12, "fullBecause": "it cannot"}
 FAILED = {"problem": "a column has no rule", "retryAt": "T"}
+ENDED = {"problem": INTERRUPTED, "retryAt": "T"}
 
 
 def cluster(*entries: Any, request: str = "") -> Any:
@@ -27,6 +29,8 @@ def cluster(*entries: Any, request: str = "") -> Any:
         (cluster(READY | FAILED | {"source": "a/previous/one"}), ("template shop: its refresh begins", False)),
         (cluster(NEW | {"waitsFor": "it is busy"}), ("template shop: waiting, because it is busy", False)),
         (cluster(NEW | FAILED), ("template shop: a column has no rule. Next attempt at T", True)),
+        (cluster(NEW | ENDED | {"failures": 1}), (f"template shop: {INTERRUPTED}. Next attempt at T", False)),
+        (cluster(NEW | ENDED | {"failures": 3}), (f"template shop: {INTERRUPTED}. Next attempt at T", True)),
         (cluster(NEW | FAILED | {"refreshing": "T"}), ("template shop: refreshing since T", False)),
         (cluster(READY, request="now"), ("template shop: its refresh begins", False)),
         (cluster(READY | {"request": "now"}, request="now"), None),

@@ -13,7 +13,7 @@ from pgherd.cli.output import Format
 from pgherd.cli.selection import ClusterSelection
 from pgherd.client.objects import Object
 from pgherd.client.session import ReadingSession
-from pgherd.client.views.rollouts import ConfigurationVersions, Rollout, RolloutState, rollout_of
+from pgherd.client.views.rollouts import ConfigurationVersions, Rollout, RolloutState, confirmed, rollout_of
 from pgherd.client.waiting import attempts
 from pgherd.errors import Overloaded, PgherdError, TimedOut, Unreachable
 
@@ -72,15 +72,14 @@ async def _follow(session: ReadingSession, selection: ClusterSelection, options:
     configurations = ConfigurationVersions(session)
     async for _ in attempts(options.timeout, PAUSE):
         try:
-            clusters = await selection.require(session)
-            versions = await configurations.read(clusters)
+            latest = await _read(session, selection, options, configurations)
         except (Unreachable, Overloaded) as error:
             if not rollouts:
                 raise
             outage = error
             continue
         earlier, now, outage = set(rollouts), time.monotonic(), None
-        rollouts = [rollout_of(cluster, options.patch_for(cluster), versions) for cluster in clusters]
+        rollouts = latest
         failing_since = {one.subject: failing_since.get(one.subject, now) for one in rollouts if one.needs_user}
         is_done = all(one.state is RolloutState.DONE for one in rollouts)
         if is_done or any(now - since >= PATIENCE for since in failing_since.values()):
@@ -91,6 +90,18 @@ async def _follow(session: ReadingSession, selection: ClusterSelection, options:
     if outage is not None:
         raise outage
     return rollouts
+
+
+async def _read(
+    session: ReadingSession, selection: ClusterSelection, options: WaitOptions, configurations: ConfigurationVersions
+) -> list[Rollout]:
+    """Read the pods only when all statuses are done, so that a long wait for many clusters stays cheap."""
+    clusters = await selection.require(session)
+    versions = await configurations.read(clusters)
+    rollouts = [rollout_of(cluster, options.patch_for(cluster), versions) for cluster in clusters]
+    if any(one.state is not RolloutState.DONE for one in rollouts):
+        return rollouts
+    return [await confirmed(session, *pair) for pair in zip(clusters, rollouts, strict=True)]
 
 
 def _describe(rollouts: Sequence[Rollout]) -> str:

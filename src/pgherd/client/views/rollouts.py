@@ -1,4 +1,4 @@
-"""Tells whether a cluster's changes are in effect, from its status and the version of the operator's configuration."""
+"""Tells whether a cluster's changes are in effect, from its status, its pods and the operator's configuration."""
 
 from __future__ import annotations
 
@@ -16,11 +16,13 @@ from pgherd.conditions.details import details_of
 from pgherd.conditions.names import ConditionType, Reason
 from pgherd.errors import Forbidden
 from pgherd.fields.seen_configuration import SeenConfiguration, configuration_version, seen_configuration_in
-from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS
+from pgherd.kube.reader import Selection
+from pgherd.kube.resources import CONFIG_MAPS, OPERATOR_CONFIGURATIONS, PODS
 from pgjobs.keys import MAINTENANCE_UNTIL
 from pgjobs.values import parse_time
 
 TAKEN_BACK = "the manifest no longer has this change. To fix: make it where the manifest comes from, for example in Git"
+POD_ENDED = "a member's pod has ended, and the status does not show that yet"
 
 
 class RolloutState(StrEnum):
@@ -99,6 +101,23 @@ def rollout_of(resource: Object, patch: Object | None = None, versions: Mapping[
         fix = f"correct the errors that kubectl describe -n {seen.namespace} {seen.kind.lower()} {seen.name} shows"
         state, message = RolloutState.HELD_BACK, f"the operator has rejected {seen}. To fix: {fix}"
     return Rollout(metadata["namespace"], metadata["name"], metadata.get("generation", 0), state, message)
+
+
+async def confirmed(session: ReadingSession, resource: Object, rollout: Rollout) -> Rollout:
+    """Compare a rollout that is done with the pods, because the status learns of a pod's deletion a moment later.
+
+    A user who may not list pods gets the status alone.
+    """
+    status = resource.get("status") or {}
+    if not (status.get("selector") and status.get("readyMembers")):
+        return rollout
+    try:
+        pods = await session.kube.list(PODS, Selection(rollout.namespace, status["selector"]))
+    except Forbidden:
+        return rollout
+    if sum(pod.status.phase == "Running" and not pod.metadata.deleting for pod in pods) >= status["readyMembers"]:
+        return rollout
+    return msgspec.structs.replace(rollout, state=RolloutState.IN_PROGRESS, message=POD_ENDED)
 
 
 def _holds(stored: object, sent: object) -> bool:

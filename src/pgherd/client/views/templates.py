@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from pgherd.client.objects import Object, age
@@ -10,6 +11,12 @@ from pgherd.facts.objects.templates import ListedTemplate, templates_in
 from pgjobs.keys import REFRESH_TEMPLATES
 
 HEADER = ("TEMPLATE", "AGE", "SIZE", "BRANCHES", "COPIES", "NOTE")
+INTERRUPTIONS = 3
+"""Number of interrupted refreshes in a row after which a command stops waiting."""
+_INTERRUPTION = re.compile(
+    "the refresh was (interrupted|cancelled)|terminating connection|server closed the connection|"
+    "the database system is|[Cc]onnection refused"
+)
 
 
 def templates_of(resource: Object) -> tuple[ListedTemplate, ...]:
@@ -45,7 +52,7 @@ def awaited(resource: Object) -> tuple[str, bool] | None:
         one, source = listed.get(name, ListedTemplate(name=name)), entry.get("source") or {}
         desired = f"{source.get('namespace') or metadata['namespace']}/{source.get('name')}/{source.get('database')}"
         if one.source != desired or not one.refreshed or request not in ("", one.request):
-            needs_user = one.source == desired and bool(one.problem) and not one.refreshing
+            needs_user = one.source == desired and bool(one.problem) and not (one.refreshing or _may_pass(one))
             note = _note(one) if one.source == desired else ""
             missing.append((f"template {name}: {note or 'its refresh begins'}", needs_user))
     return max(missing, key=lambda one: one[1], default=None)
@@ -67,6 +74,11 @@ def consequences(live: Object, edited: Object) -> Iterator[tuple[str, bool]]:
                 yield f"cluster {receiver} drops its template of {database}, and all of its branches", True
             elif present.get("tables") != rules.get("tables"):
                 yield f"cluster {receiver} refreshes its template of {database}. Its branches keep their rows", False
+
+
+def _may_pass(template: ListedTemplate) -> bool:
+    """True if the end of a pod has interrupted the refresh. If that keeps happening, the refresh may be its cause."""
+    return bool(template.retry_at and _INTERRUPTION.search(template.problem)) and template.failures < INTERRUPTIONS
 
 
 def _section(spec: Object, name: str) -> dict[str, Object]:

@@ -1,4 +1,4 @@
-"""``--wait`` fails if the command's edit is taken back, even if the status then reports success."""
+"""A status that reports success does not end a wait if the edit was taken back, or if a pod has ended."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from pgherd.client.views.rollouts import TAKEN_BACK
+from pgherd.client.views.rollouts import POD_ENDED, TAKEN_BACK
 from pgherd.client.waiting import attempts
 from pgherd.kube.resources import POSTGRESQLS
 from tests.pgherd.cli.servers import ROOT, Server
@@ -35,3 +35,15 @@ async def test_a_removed_field_that_returns_fails_the_wait(server: Server, words
     await server.kube.patch(ref, {"status": {"observedGeneration": 3, "conditions": [DONE]}}, subresource="status")
     ended = await command
     assert (ended.code, TAKEN_BACK in ended.err or "has taken back" in ended.err) == (1, True), ended.err
+
+
+async def test_a_pod_that_has_ended_prolongs_the_wait(server: Server) -> None:
+    manifest = (ROOT / "examples/minimal.yaml").read_text()
+    assert (await server.pgherd("apply", "-f", "-", stdin=manifest)).code == 0
+    ref, codes = POSTGRESQLS.whole().at("default", NAME), []
+    for members in (0, 1):
+        status = {"observedGeneration": 1, "conditions": [DONE], "selector": "a=b", "readyMembers": members}
+        await server.kube.patch(ref, {"status": status}, subresource="status")
+        ended = await server.pgherd("wait", NAME, "--timeout", "0")
+        codes.append((ended.code, POD_ENDED in ended.err))
+    assert codes == [(0, False), (124, True)]
