@@ -9,9 +9,8 @@ from collections import deque
 from collections.abc import Iterable, Iterator
 from itertools import dropwhile
 
-from pgjobs.log_records import FEWEST_COLUMNS, SEVERITIES, Record, as_text, from_row, with_routine
+from pgjobs.log_records import FEWEST_COLUMNS, SEVERITIES, Record, as_text, from_row, time_of, with_routine
 from pgjobs.queries import LogArguments, LogExcerpt
-from pgjobs.values import parse_time
 
 PIECE = 4 << 20
 """Number of bytes that are read first from the end of the log."""
@@ -28,14 +27,14 @@ class Search:
         self._lesser = SEVERITIES[: SEVERITIES.index(arguments.severity)] if arguments.severity else ()
         self._kept: deque[Record | str] = deque(maxlen=arguments.lines)
         self._matches = self._plain_lines = self._undated = self._routine = 0
-        self._oldest = ""
+        self._oldest: Record = {}
 
     def add_csv(self, lines: Iterable[str], *, is_cut: bool) -> None:
         """Add a CSV file. If it ``is_cut``, it may begin within a record."""
         if is_cut:
             lines = dropwhile(lambda line: not _START_OF_RECORD.match(line), lines)
         for record, is_routine in with_routine(_records(lines), self._arguments.superuser):
-            self._oldest = self._oldest or str(record.get("timestamp", ""))
+            self._oldest = self._oldest or record
             if not self._is_match(record):
                 continue
             if is_routine and self._arguments.hides_routine:
@@ -56,7 +55,7 @@ class Search:
             records=[one if isinstance(one, str) else as_text(one) for one in self._kept],
             has_earlier=self._matches > len(self._kept),
             is_complete=has_read_all or bool(self._is_too_old(self._oldest)),
-            oldest=self._oldest,
+            oldest=str(self._oldest.get("timestamp", "")),
             plain_lines=self._plain_lines,
             undated=self._undated,
             routine=self._routine,
@@ -70,17 +69,16 @@ class Search:
         """A record whose time or severity is not understood matches, so that a filter never hides it by mistake."""
         if record.get("error_severity") in self._lesser or self._arguments.role not in ("", record.get("user")):
             return False
-        is_too_old = self._is_too_old(str(record.get("timestamp", "")))
+        is_too_old = self._is_too_old(record)
         if is_too_old is None:
             self._undated += 1
         return not is_too_old
 
-    def _is_too_old(self, timestamp: str) -> bool | None:
-        """None if the zone is an abbreviation other than UTC, because those are ambiguous."""
+    def _is_too_old(self, record: Record) -> bool | None:
+        """None if the offset of the record's time zone is unknown."""
         if self._arguments.since is None:
             return False
-        clock, _, zone = timestamp.rpartition(" ")
-        time = parse_time(clock + ("Z" if zone in ("UTC", "GMT") else zone))
+        time = time_of(record)
         return time.timestamp() < self._arguments.since if time else None
 
 

@@ -8,6 +8,9 @@ from __future__ import annotations
 import re
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import UTC, datetime, timedelta, timezone
+
+from pgjobs.values import parse_time
 
 COLUMNS = (
     "timestamp", "user", "dbname", "pid", "remote_host", "session_id", "line_num", "ps", "session_start", "vxid",
@@ -34,6 +37,8 @@ _LOGIN = re.compile(r"connection authorized: user=\S+ database=\S+(?: applicatio
 _CONNECTION = (*_BEFORE_LOGIN, "connection authorized: ", "disconnection: ")
 _STATEMENT = ("statement: ", "execute ", "AUDIT: ")
 _COMMAND = re.compile(r'user "[^"\n]{0,300}" runs pgherd \w+( for session \d+)?')
+_UNIVERSAL = ("UTC", "GMT")
+_SEASON = re.compile(r"[DS]?T$")
 
 Record = Mapping[str, object]
 
@@ -63,6 +68,34 @@ def as_text(record: Record) -> str:
     parts += [f"{name.upper()}:  {record[name]}" for name in _DETAILS if name in record and not is_command(record)]
     # The indentation keeps a line of a statement from passing for a record.
     return "\n".join(map(str.rstrip, parts)).replace("\n", "\n\t")
+
+
+def time_of(record: Record) -> datetime | None:
+    """Return the time of a record, with the offset of ``log_timezone``. None if that is unknown.
+
+    An abbreviation such as CST is ambiguous. But a record has the start of its session both in that zone and, as a part
+    of the session's ID, in Unix time.
+    """
+    clock, _, zone = str(record.get("timestamp", "")).rpartition(" ")
+    if not zone.isalpha() or zone in _UNIVERSAL:
+        return parse_time(clock + ("Z" if zone in _UNIVERSAL else zone))
+    start, _, zone_at_start = str(record.get("session_start", "")).rpartition(" ")
+    if _SEASON.sub("", zone) != _SEASON.sub("", zone_at_start):
+        return None
+    try:
+        began = datetime.fromtimestamp(int(str(record.get("session_id", "")).partition(".")[0], 16), UTC)
+        offset = datetime.fromisoformat(f"{start}Z") - began + _season_change(zone_at_start, zone)
+        return datetime.fromisoformat(clock).replace(tzinfo=timezone(offset))
+    except (ValueError, OverflowError, OSError):
+        return None
+
+
+def _season_change(before: str, after: str) -> timedelta:
+    """Summer time is EDT beside EST, and CEST beside CET."""
+    if before == after:
+        return timedelta()
+    summer = max(before, after, key=lambda zone: (zone.endswith("DT"), zone.endswith("ST")))
+    return timedelta(hours=1 if after == summer else -1)
 
 
 def command_message(author: str, command: str, pid: int | None = None) -> str:

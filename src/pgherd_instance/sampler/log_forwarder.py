@@ -25,7 +25,7 @@ from pgdiagnosis.own_statements import SUPERUSER
 from pgdiagnosis.sql_text import normalized
 from pgherd_instance.sampler import files
 from pgherd_instance.sampler.log_file import LogFile
-from pgjobs.log_records import ROUTINE, SOCKET, Record, application, is_command, is_connection, with_routine
+from pgjobs.log_records import ROUTINE, SOCKET, Record, application, is_command, is_connection, time_of, with_routine
 
 INTERVAL = 1.0
 MOST_LINES = 500
@@ -168,9 +168,6 @@ def _line(record: Record) -> bytes:
 
 
 def _time(record: Record) -> float:
-    """Return the record's time, or the present if ``log_timezone`` is an abbreviation other than UTC."""
-    clock, _, zone = str(record["timestamp"]).rpartition(" ")
-    try:
-        return datetime.fromisoformat(clock + ("Z" if zone in ("UTC", "GMT") else zone)).timestamp()
-    except ValueError:
-        return time.time()
+    """Return the record's time, or the present if the offset of its time zone is unknown."""
+    exact = time_of(record)
+    return exact.timestamp() if exact else time.time()

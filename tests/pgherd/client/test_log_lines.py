@@ -145,3 +145,26 @@ def test_a_time_zone_is_applied_or_reported(zone: str, hour: int, zones: dict[st
         (datetime(2026, 12, 17, hour, tzinfo=UTC), "[7] LOG:  other")
     ]
     assert found.zones == zones
+
+
+@pytest.mark.parametrize(
+    ("start", "zone", "hour"),
+    [
+        ("13:00:00 CET", "CET", 14),
+        ("13:00:00 CET", "CEST", 13),
+        ("07:00:00 CDT", "CST", 21),
+        ("20:00:00 CST", "CST", 7),
+    ],
+)
+def test_the_session_of_a_record_gives_the_offset_of_its_zone(start: str, zone: str, hour: int) -> None:
+    began = int(datetime(2026, 12, 17, 12, tzinfo=UTC).timestamp())
+    session = {"session_start": f"2026-12-17 {start}", "session_id": f"{began:x}.7", "pid": 7, "message": "other"}
+    record = json.dumps({"timestamp": f"2026-12-17 15:00:00.000 {zone}", **session})
+
+    def search(patroni_hour: int) -> tuple[datetime | None, dict[str, str]]:
+        printed = [record, f"2026-12-17 {patroni_hour:02}:00:05,000 INFO: promoted"]
+        found = search_lines("acid-0", printed, LogFilter(), None, is_cut=False)
+        return found.lines[0].time, dict(found.zones)
+
+    assert search(hour) == (datetime(2026, 12, 17, hour, tzinfo=UTC), {})
+    assert search(15)[1] == {"acid-0": zone}, "Patroni has the local time too"

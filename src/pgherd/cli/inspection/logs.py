@@ -82,7 +82,7 @@ def _print_omissions(name: str, found: LogSearch) -> None:
         note(f"{pod}: {sentence}", style="yellow")
     for pod, zone in found.zones.items():
         fix = "set log_timezone to UTC, and remove TZ from the pods' variables"
-        note(f"{pod}: its times are in {zone}, but --since and -o read them as UTC. To fix: {fix}", style="yellow")
+        note(f"{pod}: some lines are in {zone}, but are sorted and selected as UTC. To fix: {fix}", style="yellow")
     if found.gaps:
         note(f"To search PostgreSQL's files of the last week: pgherd logs {name} --postgres", style="dim")
 

@@ -12,7 +12,8 @@ import json
 import re
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
+from itertools import pairwise
 
 from pgherd.client.session import ReadingSession, Session
 from pgherd.client.views.members import CONTAINER, read_members
@@ -66,7 +67,8 @@ class LogLine:
     is_routine: bool = False
     printed: tuple[str, ...] = field(default=(), repr=False, compare=False)
     zone: str = field(default="", repr=False)
-    """A record's time zone if it has no known offset, such as CET. ``time`` is then that clock's reading."""
+    """A record's time zone. Without a known ``offset``, ``time`` is the reading of that zone's clock."""
+    offset: timedelta | None = field(default=None, repr=False)
 
     @property
     def severity(self) -> str:
@@ -104,18 +106,33 @@ def read_lines(source: str, lines: Iterable[str]) -> list[LogLine]:
     return entries
 
 
+def misread_zone(lines: Sequence[LogLine]) -> str:
+    """Return the time zone in which some lines of one pod are, although they were read as UTC; otherwise empty.
+
+    Only records name their zone. With the variable TZ, Patroni's lines have the same clock as the records beside them.
+    """
+    if unknown := next((line.zone for line in lines if line.zone and line.offset is None), ""):
+        return unknown
+    for record, line in pairwise(lines):
+        if not (record.offset and record.time and line.time) or line.zone:
+            continue
+        if abs(line.time - record.offset - record.time) < timedelta(minutes=1):
+            return record.zone
+    return ""
+
+
 def _entry(source: str, line: str) -> LogLine:
     """The fields of a record decide, because its text has names that a client has chosen."""
     if record := _record(line):
         clock, _, zone = str(record["timestamp"]).rpartition(" ")
-        exact = parse_time(f"{clock}{zone}") if zone.startswith(("+", "-")) else None
+        exact = log_records.time_of(record)
         record = {**record, "timestamp": f"{clock} UTC"}
         time, text = _time(log_records.as_text(record))
-        time, zone = (exact.astimezone(UTC), "") if exact else (time, "" if zone in ("UTC", "GMT") else zone)
+        time, offset = (exact.astimezone(UTC), exact.utcoffset()) if exact else (time, None)
         level, role = str(record.get("error_severity", "LOG")), str(record.get("user", ""))
         bare = {name: value for name, value in record.items() if name not in ("remote_host", "application_name")}
         routine = log_records.ROUTINE in record or is_routine(_time(log_records.as_text(bare))[1])
-        return LogLine(source, time, level, SCRUBBER.scrub(text), role, routine, (line,), zone)
+        return LogLine(source, time, level, SCRUBBER.scrub(text), role, routine, (line,), zone, offset)
     time, text = _time(line)
     found = _LEVEL.search(text[:120])
     return LogLine(source, time, found[1] if found else "", SCRUBBER.scrub(text), "", is_routine(text), (line,))

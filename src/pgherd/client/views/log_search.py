@@ -18,7 +18,7 @@ import msgspec
 from pgherd.api.duration import parse_duration
 from pgherd.client.recovery.timestamps import read_time
 from pgherd.client.session import Session
-from pgherd.client.views.log_lines import SCRUBBER, LogLine, merge, read_lines
+from pgherd.client.views.log_lines import SCRUBBER, LogLine, merge, misread_zone, read_lines
 from pgherd.errors import Forbidden, JobError, KubernetesError, PgherdError, UnknownJob
 from pgherd.kube.client import LogOptions
 from pgherd.kube.execute import Command, execute
@@ -145,7 +145,7 @@ def search_lines(pod: str, printed: Sequence[str], only: LogFilter, count: int |
         elif only.selects:
             gap = f"Kubernetes has no {earlier}"
     gaps = {pod: gap} if gap else {}
-    zones = next(({pod: line.zone} for line in lines if line.zone), {})
+    zones = {pod: zone} if (zone := misread_zone(lines)) else {}
     return LogSearch([matching[one] for one in kept], has_earlier, len(period) - len(kept), gaps, zones=zones)
 
 
@@ -209,4 +209,4 @@ def omissions(excerpt: LogExcerpt) -> Iterator[str]:
     if excerpt.plain_lines:
         yield "lines outside the CSV log are left out, because they have no fields to filter by"
     if excerpt.undated:
-        yield "--since was not applied to records whose time zone is not UTC. To fix: set log_timezone to UTC"
+        yield "--since was not applied to records with an unknown time zone. To fix: set log_timezone to UTC"
