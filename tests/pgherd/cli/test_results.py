@@ -12,7 +12,8 @@ import yaml
 
 from pgherd.cli.application import app, hoisted
 from pgherd.cli.failures import guarded
-from pgherd.cli.results import declared_results
+from pgherd.cli.results import declared_results, result_type
+from pgherd.client.results.schema import schema_of
 from pgherd.kube.resources import NAMESPACES, POSTGRES_OPERATIONS, POSTGRESQLS
 from pgjobs.keys import ROLLOUT_GROUP
 from tests.pgherd.cli.servers import ROOT, Server
@@ -34,6 +35,7 @@ EXAMPLES = {
     "history acid-shop": 0,
     "why -A": 0,
     "doctor --no-machine": 0,
+    "doctor --no-machine -l stage=absent": 1,
     "version": 0,
     f"validate -f {MINIMAL}": 0,
     "explain pg.spec.patroni.ttl --cluster acid-shop": 0,
@@ -103,6 +105,15 @@ async def call(
         return code, valid_result(command_of(line), out)
 
     return run
+
+
+def test_the_parts_of_a_resource_are_described() -> None:
+    get, status = (schema_of(result_type(RESULTS[command]), command) for command in ("get", "status"))
+    assert get["anyOf"][0]["properties"]["spec"]["properties"]["numberOfInstances"]["type"] == "integer"
+    assert get["$defs"]["ResourceList"]["properties"]["items"]["items"] == get["anyOf"][0]
+    parts = status["$defs"]["ClusterStatus"]["properties"]
+    for part, field in (("conditions", "reason"), ("tuning", "value"), ("tenants", "state")):
+        assert parts[part]["items"]["properties"][field]["description"]
 
 
 def test_each_result_has_an_example() -> None:

@@ -36,7 +36,12 @@ WOULD_ACT = 2
 Now = Annotated[bool, typer.Option("--now", help="Ignore maintenance windows for one hour.")]
 
 
-@prints("objects:Object", "views.audit:ClusterAudit", "views.audit:ClusterAudit[]")
+@prints(
+    "results.resources:Resource",
+    "results.resources:ResourceList",
+    "views.audit:ClusterAudit",
+    "views.audit:ClusterAudit[]",
+)
 def get(
     context: typer.Context,
     names: Names = None,

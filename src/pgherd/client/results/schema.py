@@ -18,6 +18,8 @@ from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin
 
 from pgherd.client.results.document import camel_case, fields_of
+from pgherd.client.results.resources import InResource
+from pgherd.fields.explanation import fields
 from pgjobs.values import UnixTime
 
 Schema = dict[str, Any]
@@ -57,7 +59,7 @@ class _Definitions:
         if hint in SCALARS:
             return dict(SCALARS[hint])
         if origin is Annotated:
-            return self.describe(arguments[0])
+            return _in_resource(arguments[1]) if isinstance(arguments[1], InResource) else self.describe(arguments[0])
         if origin is Literal:
             return {"enum": list(arguments)}
         if origin in (Union, UnionType):
@@ -91,6 +93,24 @@ class _Definitions:
             for name, hint in fields_of(kind).items()
         }
         return {**_description(texts.get("")), "type": "object", "properties": properties, "required": [*properties]}
+
+
+def _in_resource(place: InResource) -> Schema:
+    node = fields().kinds["postgresql"]["schema"]
+    for key in place.keys:
+        node = node["properties"][key]
+    return _shape(node.get("items", node))
+
+
+def _shape(node: Mapping[str, Any]) -> Schema:
+    """Convert a node of the CRD. Its limits are left out, because another CRD may have admitted the object."""
+    shape = {key: node[key] for key in ("description", "type") if key in node}
+    if node.get("nullable") and "type" in shape:
+        shape["type"] = [shape["type"], "null"]
+    shape |= {key: _shape(node[key]) for key in ("items", "additionalProperties") if key in node}
+    if "properties" in node:
+        shape["properties"] = {name: _shape(child) for name, child in node["properties"].items()}
+    return shape
 
 
 def _docstrings(kind: type) -> dict[str, str | None]:

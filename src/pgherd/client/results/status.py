@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from datetime import datetime
 
-from pgherd.client.objects import Object, age
+from pgherd.client.objects import age
 from pgherd.client.recovery.expiry import TemporaryClone
+from pgherd.client.results.resources import Condition, Tenant, TunedParameter
 from pgherd.client.views.members import MemberRow
 from pgherd.client.views.poolers import PoolerRow
 from pgherd.facts.objects.templates import ListedTemplate
@@ -115,15 +116,15 @@ class ClusterStatus:
     members: tuple[MemberRow, ...] = ()
     members_unasked: str | None = None
     """The reason why Patroni was not asked. The members' reports are then a few seconds old."""
-    conditions: tuple[Object, ...] = ()
+    conditions: tuple[Condition, ...] = ()
     operations: tuple[OperationRow, ...] = ()
     """All unfinished and the last finished ones, newest first."""
     poolers: tuple[PoolerRow, ...] = ()
     services: tuple[ServiceRow, ...] = ()
     events: tuple[EventRow, ...] = ()
-    tuning: tuple[Object, ...] = ()
+    tuning: tuple[TunedParameter, ...] = ()
     templates: tuple[ListedTemplate, ...] = ()
-    tenants: tuple[Object, ...] = ()
+    tenants: tuple[Tenant, ...] = ()
     not_seen: tuple[str, ...] = ()
     """Parts that the user may not read."""
 
