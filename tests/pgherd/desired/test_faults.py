@@ -97,6 +97,8 @@ def reasons(spec: dict[str, Any], options: dict[str, Any] | None = None) -> list
             "SpreadWithoutSelector",
         ),
         ({"users": {"postgres": []}}, {}, "RoleSkipped"),
+        ({"users": {"pg_app": []}}, {}, "RoleSkipped"),
+        ({"users": {"public": []}}, {}, "RoleSkipped"),
         ({"users": {"a_b": [], "a-b": []}}, {}, "SecretNameTaken"),
         ({"connectionPooler": {"user": "postgres"}}, {}, "PoolerUserRefused"),
         ({}, {"downscaler_annotations": ["("]}, "BadDownscalerExpression"),

@@ -19,7 +19,14 @@ from pgherd.desired.databases.roles import desired_roles
 from pgherd.desired.databases.secrets import role_secrets, roles_without_secret
 from pgherd.desired.databases.user_options import password_sources, skipped_user_options
 from pgherd.desired.poolers.known_settings import KNOWN_SETTINGS
-from pgherd.desired.poolers.settings import STREAM_ROLE, pooler_user, pooler_user_refused, poolers, reserved
+from pgherd.desired.poolers.settings import (
+    STREAM_ROLE,
+    pooler_user,
+    pooler_user_refused,
+    poolers,
+    postgresql_reserves,
+    reserved,
+)
 from pgherd.desired.tenants.checks import consent_faults, removal_faults
 from pgherd.desired.tenants.templates import desired_templates
 from pgherd.errors import Fault
@@ -41,6 +48,7 @@ def roles(ctx: Context) -> Iterator[FieldWarning]:
         path = path_of(("spec", "users", role)) if role in (ctx.postgresql.spec.users or {}) else f"role {role}"
         if role in refused:
             owner = f"the role belongs to {purposes[role]}" if role in purposes else "protected_role_names lists it"
+            owner = "PostgreSQL reserves this name" if postgresql_reserves(role) else owner
             fault = Fault(path, f"is skipped: {owner}", "choose another name")
             yield FieldWarning("RoleSkipped", fault, skips=role not in purposes)
         elif poolers(ctx) and role == pooler_user(ctx):

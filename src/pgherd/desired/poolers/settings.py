@@ -5,6 +5,7 @@ from __future__ import annotations
 from pgherd.api.manifest.pooler import ConnectionPooler
 from pgherd.desired.context import Context
 from pgherd.desired.names import ServiceRole, pooler_name
+from pgherd.desired.per_context import per_context
 from pgherd.facts.records.inheritance import EarlierDefault
 
 #: Role of the change data capture, a system role when there are streams.
@@ -91,9 +92,16 @@ def unknown_users(ctx: Context) -> str:
     return ctx.infrastructure_roles_unread
 
 
+def postgresql_reserves(role: str) -> bool:
+    """True if PostgreSQL refuses to create or alter a role of this name."""
+    return role.startswith("pg_") or role in ("public", "none")
+
+
+@per_context
 def reserved(ctx: Context) -> frozenset[str]:
-    """Role names that a manifest may not claim: protected ones, and those of the system."""
+    """Role names that a manifest may not claim: protected ones, and those of the system and of PostgreSQL."""
     users = ctx.config.users
     streams = {STREAM_ROLE} if ctx.postgresql.spec.streams else set()
     protected = ctx.config.teams_api.protected_role_names
-    return frozenset({users.super_username, users.replication_username, *protected, *streams})
+    impossible = filter(postgresql_reserves, (*(ctx.postgresql.spec.users or ()), *ctx.infrastructure_roles))
+    return frozenset({users.super_username, users.replication_username, *protected, *streams, *impossible})

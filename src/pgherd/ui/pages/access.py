@@ -108,12 +108,7 @@ async def add_role(request: PageRequest) -> Page:
         for one in (resource, merged(resource, {"spec": fields}))
         for result in [validate_object(Document(one, {}), config, created=True)]
     )
-    reserved = (
-        "PostgreSQL reserves this name; choose another one"
-        if role.startswith("pg_") or role in ("public", "none")
-        else ""
-    )
-    refusal = next((str(fault) for fault in new if fault not in known), reserved)
+    refusal = next((str(fault) for fault in new if fault not in known), "")
     proposal = Proposal(
         f"access/role?{request.http.url.query}",
         "Add the role",
