@@ -82,6 +82,17 @@ def test_the_back_button_returns_to_one_manifest(page: Page, axe: str) -> None:
     assert (manifest_in(page), page.get_by_label("Members", exact=True).input_value()) == (original, "2")
 
 
+def test_the_back_button_after_a_creation_shows_its_manifest(page: Page, console: Visitor) -> None:
+    page.goto(f"{console.origin}/new")
+    editor_of(page).wait_for()
+    paste_manifest(page, manifest_in(page).replace("acid-new", "acid-made"))
+    press(page, "Review the plan")
+    press(page, "Create the cluster")
+    page.go_back()
+    expect(editor_of(page)).to_contain_text("name: acid-made", timeout=MILLISECONDS)
+    press(page, "Discard it")
+
+
 def test_a_correction_changes_only_the_misspelt_key(page: Page) -> None:
     flow = "parameters: {shared_buffers: 160MB, work_men: 8MB}  # 🐘"
     mistyped = "# 🐘\n" + manifest_in(page).replace("parameters:\n      work_mem: 4MB", flow)

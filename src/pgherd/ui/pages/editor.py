@@ -80,6 +80,7 @@ async def _plan_or_apply(request: PageRequest, draft: Draft, form: Mapping[str, 
         "undone": ManifestEdit(session, resource, rebased.patch).warning,
         "planned_for": planned_for,
         "moved": "apply" in form,
+        "is_posted": True,
         "pending": conditions_of(resource).get("Progressing", {}).get("status") == "True",
         "action": address(key, "/plan"),
         "offers": await request.offers(),
@@ -153,7 +154,7 @@ async def creation(
         return await editor(request, None, ahead, 422)
     ahead = replace(ahead, forecast=replace(ahead.forecast, first_data=(*notes, *ahead.forecast.first_data)))
     content = {"draft": draft, "changes": changes({}, manifest), "planned_for": "", "moved": False, "action": NEW}
-    content |= {"collisions": (), "undone": "", "pending": False}
+    content |= {"collisions": (), "undone": "", "pending": False, "is_posted": request.http.method == "POST"}
     return Page("plan.html", {**forecast_view(key, ahead), **content, "offers": await request.offers(key.namespace)})
 
 

@@ -13,6 +13,14 @@ if (zone && !document.cookie.includes(`pgherd-zone=${encodeURIComponent(zone)}`)
   }
 }
 
+// A browser cannot return to the answer to a POST. So a plan's entry in its history becomes the editor with that draft.
+const plan = document.getElementById("posted-plan");
+if (plan) {
+  const { manifest, begun } = plan.elements;
+  const draft = String(new URLSearchParams({ manifest: manifest.value, begun: begun.value }));
+  history.replaceState({ draft }, "", plan.getAttribute("action"));
+}
+
 // Reconnect within seconds, even after a long outage.
 if (window.htmx) htmx.config.sse = { reconnectMaxDelay: 5000 };
 // A live update must not close a menu or a list that the user has opened.
