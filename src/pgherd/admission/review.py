@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pgherd.api.configuration.operator_configuration import OperatorConfiguration
-from pgherd.api.manifest.postgresql import subject_of
+from pgherd.api.identity import subject_of
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import Validation, validate_object
 from pgherd.errors import ManifestError

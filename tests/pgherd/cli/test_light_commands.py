@@ -20,7 +20,7 @@ NAME = "acid-minimal-cluster"
 POOL = {"aiohttp", "kubernetes", "pgherd.kube.pool"}
 MODELS = {"pydantic", "pgherd.api.base"}
 PLANNER = {"psycopg", "pgherd.plan.planner", "pgherd.controllers", "localkube"}
-HEAVY = POOL | MODELS | PLANNER | {"pgherd.api"}
+HEAVY = POOL | MODELS | PLANNER | {"pgherd.api", "rich"}
 
 COUNTING = """
 import atexit, ssl, sys
@@ -67,8 +67,8 @@ async def test_psql_and_operations_import_nothing_heavy(server: Server, variable
         (["sessions", NAME], 1, "pgherd.client.views.sessions", POOL | MODELS),
         (["connect", NAME], 1, "pgherd.kube.pool", MODELS),
         (["logs", NAME], 1, "pgherd.kube.pool", MODELS),
-        (["advise", NAME], 1, "pgherd.client.views.defaults", POOL),
-        (["doctor"], 0, "pgherd.api.crd", POOL),
+        (["advise", NAME], 1, "pgherd.client.views.care", POOL | MODELS),
+        (["doctor"], 0, "pgherd.client.settings", POOL | {"pgherd.api.manifest.spec"}),
     ],
     ids=lambda value: value[0] if isinstance(value, list) else "",
 )
@@ -78,6 +78,15 @@ async def test_a_command_without_a_forecast_imports_only_what_it_uses(
     _, imported = await run(words, status, **variables)
     assert {used, "pgherd.kube.credentials"} <= imported
     assert sorted(imported & (unused | PLANNER)) == []
+
+
+@pytest.mark.parametrize("words", [["plan", NAME], ["scale", NAME, "3", "--dry-run"]], ids=lambda words: words[0])
+async def test_a_forecast_imports_one_http_client_and_nothing_that_acts(
+    variables: dict[str, str], words: list[str]
+) -> None:
+    _, imported = await run(words, 0, **variables)
+    assert {"aiohttp", "pgherd.plan.planner"} <= imported
+    assert sorted(imported & {"h11", "websocket", "rich", "pgherd.controllers", "pgherd.act.executor"}) == []
 
 
 async def test_the_list_of_backups_needs_no_models() -> None:

@@ -22,8 +22,8 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.configuration.options import Option, all_options
 from pgherd.api.duration import format_duration, parse_duration
 from pgherd.api.faults import faults_of
+from pgherd.api.identity import subject_of, type_faults
 from pgherd.api.manifest.embedded import check
-from pgherd.api.manifest.postgresql import subject_of, type_faults
 from pgherd.api.schema import structural
 from pgherd.errors import Fault, ManifestError
 

@@ -10,9 +10,9 @@ from pydantic import Field, ValidationError
 
 from pgherd.api.base import ApiModel
 from pgherd.api.faults import faults_of
+from pgherd.api.identity import subject_of
 from pgherd.api.manifest.database_options import LocaleOptions
 from pgherd.api.manifest.metadata import ObjectMetadata
-from pgherd.api.manifest.postgresql import subject_of
 from pgherd.api.manifest.tenants import Name
 from pgherd.api.manifest.transfer import SecretName
 from pgherd.api.manifest.user_options import PasswordSource

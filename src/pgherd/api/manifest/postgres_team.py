@@ -9,8 +9,8 @@ from pydantic import Field, ValidationError
 
 from pgherd.api.base import ApiModel
 from pgherd.api.faults import faults_of
+from pgherd.api.identity import subject_of, type_faults
 from pgherd.api.manifest.metadata import ObjectMetadata
-from pgherd.api.manifest.postgresql import subject_of, type_faults
 from pgherd.api.types import WithoutNulls
 from pgherd.errors import ManifestError
 

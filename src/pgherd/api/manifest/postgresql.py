@@ -16,12 +16,11 @@ from pydantic import Field, ValidationError, field_validator
 
 from pgherd.api.base import ApiModel
 from pgherd.api.faults import DECODING, faults_of
+from pgherd.api.identity import subject_of, type_faults
 from pgherd.api.manifest.metadata import ObjectMetadata
 from pgherd.api.manifest.removed import translated
 from pgherd.api.manifest.spec import PostgresqlSpec
-from pgherd.api.types import API_VERSION
 from pgherd.errors import Fault, ManifestError
-from pgherd.fields.paths import shown
 
 KIND = "postgresql"
 
@@ -74,25 +73,6 @@ class Postgresql(ApiModel):
         return summary if isinstance(summary, str) else ""
 
 
-def subject_of(obj: object, kind: str = KIND) -> str:
-    """Name an object for a message, even a malformed one: ``postgresql default/acid-minimal-cluster``."""
-    metadata = obj.get("metadata") if isinstance(obj, Mapping) else None
-    if not isinstance(metadata, Mapping) or not isinstance(metadata.get("name"), str):
-        return f"{kind} without a name"
-    namespace = metadata.get("namespace")
-    return f"{kind} {namespace}/{metadata['name']}" if isinstance(namespace, str) else f"{kind} {metadata['name']}"
-
-
-def type_faults(obj: Mapping[str, Any], kind: str) -> list[Fault]:
-    """Errors of ``apiVersion`` and ``kind``; absent ones (items of a list) are taken as right."""
-    expected = {"apiVersion": API_VERSION, "kind": kind}
-    return [
-        Fault(key, "belongs to another resource", f"write {key}: {value}", shown(obj[key]))
-        for key, value in expected.items()
-        if obj.get(key, value) != value
-    ]
-
-
 def _read(obj: object) -> tuple[Postgresql | None, list[tuple[str, Fault]]]:
     if not isinstance(obj, Mapping):
         return None, [("dict_type", Fault("", "must be an object", "write a mapping (key: value)"))]
@@ -112,7 +92,7 @@ def parse_postgresql(obj: Mapping[str, Any]) -> Postgresql:
     """
     resource, faults = _read(obj)
     if resource is None:
-        raise ManifestError(subject_of(obj), [fault for _, fault in faults])
+        raise ManifestError(subject_of(obj, KIND), [fault for _, fault in faults])
     return resource
 
 

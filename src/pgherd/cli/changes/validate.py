@@ -17,7 +17,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pgdiagnosis.units import quantity
-from pgherd.api.manifest.postgresql import subject_of
+from pgherd.api.identity import subject_of
 from pgherd.cli import output
 from pgherd.cli.failures import FAILED
 from pgherd.cli.output import Format
