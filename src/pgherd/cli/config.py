@@ -23,7 +23,7 @@ async def of_invocation(invocation: Invocation, file: str, name: str) -> Setting
     """Load the settings from the file, or from Kubernetes if no file is given."""
     if file:
         return of_file(file)
-    async with invocation.session() as session:
+    async with invocation.light_session() as session:
         return await of_cluster(session, name)
 
 

@@ -14,11 +14,10 @@ from pgherd.api.configuration.operator_configuration import OperatorConfiguratio
 from pgherd.api.configuration.options import all_options
 from pgherd.client.session import LightSession
 from pgherd.errors import Forbidden, NotFound
-from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource, read_status
 from pgherd.history.pages import history_of
 from pgherd.kube.reader import Selection
 from pgherd.kube.resources import CONFIG_MAPS, CRON_JOBS, PODS, POSTGRESQLS, STATEFUL_SETS, Ref
-from pgherd.observe.manifest import read_status
 from pgherd.planning.published_settings import (
     WITHHELD,
     PublishedObjects,

@@ -20,7 +20,7 @@ from pgherd.conditions.problems import is_problem
 from pgherd.controllers.events import EventMessage, event_of, failover_event, failure_reason
 from pgherd.errors import Conflict, NotFound, Overloaded, PgherdError, Unreachable
 from pgherd.facts.key import Key
-from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource, read_status
 from pgherd.facts.objects.shared_objects import ObjectReference
 from pgherd.facts.observed import Observed
 from pgherd.history.ledger import Cause
@@ -28,7 +28,6 @@ from pgherd.kube.client import Kube
 from pgherd.kube.events import BURST, Recorder
 from pgherd.kube.resources import POSTGRESQLS
 from pgherd.lanes import computed
-from pgherd.observe.manifest import read_status
 from pgherd.plan.status.derive import Status, derive_status, same
 from pgherd.plan.status.evidence import Gaps, bridged
 from pgherd.plan.steps import Step

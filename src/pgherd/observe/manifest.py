@@ -8,11 +8,9 @@ import msgspec
 
 from pgherd.api.manifest.postgresql import Postgresql, parse_postgresql
 from pgherd.api.manifest.size import too_large
-from pgherd.columns import UNPROCESSED
 from pgherd.errors import ManifestError
 from pgherd.facts.objects.metadata import OwnerReference
-from pgherd.facts.objects.postgresql import PostgresqlResource
-from pgherd.facts.objects.view import fields
+from pgherd.facts.objects.postgresql import PostgresqlResource, read_status
 
 
 def read_manifest(resource: PostgresqlResource) -> Postgresql | ManifestError:
@@ -42,14 +40,6 @@ def as_object(resource: PostgresqlResource) -> dict[str, Any]:
     metadata = {key: value for key, value in metadata.items() if value}
     # The server serves an empty spec as well as none.
     return {"metadata": metadata, "spec": msgspec.json.decode(resource.spec), "status": read_status(resource)}
-
-
-def read_status(resource: PostgresqlResource) -> dict[str, Any]:
-    """The status that an operator wrote; the bare word of old versions becomes an object (spec lifecycle 0.2)."""
-    value = msgspec.json.decode(resource.status)
-    if isinstance(value, str):
-        return {"PostgresClusterStatus": value}
-    return value if isinstance(value, dict) and value != UNPROCESSED else fields(msgspec.Raw(b"{}"))
 
 
 def _owner(reference: OwnerReference) -> dict[str, Any]:

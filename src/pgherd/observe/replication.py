@@ -18,9 +18,9 @@ from pgherd.errors import DatabaseError, Unreachable
 from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.databases.replication import DATABASES_SHOWN, NO_ACCESS, Replication
 from pgherd.facts.members import MemberRole, PatroniCluster
+from pgherd.facts.objects.postgresql import read_status
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
-from pgherd.observe.manifest import read_status
 from pgherd.postgres.connection import Address, connect
 from pgherd.postgres.replication import read_replication, refusal, still_disabled
 from pgjobs.remote_access import DisabledAccess

@@ -30,6 +30,7 @@ from pgherd.facts.certificates import ServerIdentity
 from pgherd.facts.databases.catalogs import Catalogs
 from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.objects.pods import Pod
+from pgherd.facts.objects.postgresql import read_status
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.reports.member_settings import reloads_rules
 from pgherd.facts.secret import Secret
@@ -38,7 +39,6 @@ from pgherd.http_library import aiohttp
 from pgherd.lanes import computed
 from pgherd.observe.databases import Databases
 from pgherd.observe.extension_uses import used_extensions
-from pgherd.observe.manifest import read_status
 from pgherd.observe.needs import observe_needs
 from pgherd.observe.replication import observe_replication
 from pgherd.observe.source import observe_pair

@@ -24,7 +24,7 @@ from pgherd.facts.key import Key
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.memory_kills import recent_memory_kills
 from pgherd.facts.objects.pods import Pod
-from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource, read_status
 from pgherd.facts.objects.templates import templates_in
 from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import Observed
@@ -37,7 +37,6 @@ from pgherd.facts.volumes.volume_kinds import VolumeKind
 from pgherd.history.ledger import Origin
 from pgherd.kube.caches import Caches
 from pgherd.kube.resources import CRON_JOBS, DEPLOYMENTS, PODS, POSTGRESQLS, STATEFUL_SETS
-from pgherd.observe.manifest import read_status
 from pgherd.observe.replica_streams import by_their_pods
 from pgherd.server.deleted_namespaces import DeletedNamespaces
 from pgjobs.values import parse_time

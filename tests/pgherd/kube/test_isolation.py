@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 
 import pgherd
+from pgherd.facts.objects.postgresql import read_status
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import CONFIG_MAPS, LEASES, PODS, POSTGRESQLS
 from pgherd.main import Options, run
-from pgherd.observe.manifest import read_status
 from tests.pgherd.kube.conftest import Server, new_namespace
 from tests.pgherd.kube.resources import cluster
 from tests.support.host.addresses import free_address

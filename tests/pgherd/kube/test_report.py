@@ -14,11 +14,10 @@ from pgherd.act.executor import act
 from pgherd.act.outcome import Failure, Outcome
 from pgherd.controllers.report import Reporter
 from pgherd.errors import PgherdError
-from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource, read_status
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import Recorder
 from pgherd.kube.resources import EVENTS, NAMESPACES, POSTGRESQLS
-from pgherd.observe.manifest import read_status
 from pgherd.planning.passes import plan_tear_down
 from tests.pgherd.desired.contexts import configuration
 from tests.pgherd.kube.conftest import Server, serve_postgresqls

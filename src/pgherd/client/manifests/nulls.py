@@ -9,7 +9,6 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any
 
-from pgherd.api.crd import crds
 from pgherd.client.manifests.kinds import is_ours
 from pgherd.errors import Fault
 from pgherd.fields.paths import path_of
@@ -43,6 +42,8 @@ def _has_null(value: Any) -> bool:
 
 @cache
 def _schemas() -> dict[str, Mapping[str, Any]]:
+    from pgherd.api.crd import crds
+
     specs = (definition["spec"] for definition in crds())
     return {spec["names"]["kind"]: spec["versions"][0]["schema"]["openAPIV3Schema"] for spec in specs}
 

@@ -36,7 +36,7 @@ from pgherd.facts.deletion_protection import is_protected
 from pgherd.facts.key import Key
 from pgherd.facts.objects import decoding
 from pgherd.facts.objects.operations import PostgresOperation
-from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource, read_status
 from pgherd.facts.objects.view import fields
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
@@ -64,7 +64,6 @@ from pgherd.kube.resources import (
 )
 from pgherd.observe.children import on_request
 from pgherd.observe.databases import Databases
-from pgherd.observe.manifest import read_status
 from pgherd.observe.observer import Observer
 from pgherd.observe.trials import Trials
 from pgherd.plan.tenants.warnings import DESTROYS_TENANT

@@ -96,3 +96,11 @@ class PostgresqlResource(View, frozen=True, kw_only=True):
         if entry is None or entry.get("status") != word:
             return None
         return datetime.fromisoformat(entry["lastTransitionTime"])
+
+
+def read_status(resource: PostgresqlResource) -> dict[str, Any]:
+    """The status that an operator wrote; the bare word of old versions becomes an object (spec lifecycle 0.2)."""
+    value = msgspec.json.decode(resource.status)
+    if isinstance(value, str):
+        return {"PostgresClusterStatus": value}
+    return value if isinstance(value, dict) and value != UNPROCESSED else {}

@@ -20,10 +20,10 @@ from aiohttp.web_request import BaseRequest
 from pgherd.controllers.live_configuration import LiveConfiguration
 from pgherd.errors import Forbidden, NotFound, PgherdError
 from pgherd.facts.key import Key
+from pgherd.facts.objects.postgresql import read_status
 from pgherd.facts.objects.view import fields
 from pgherd.facts.redaction import redacted
 from pgherd.lanes import computed
-from pgherd.observe.manifest import read_status
 from pgherd.plain_http import http_get
 from pgherd.server.zalando_api import configuration
 from pgherd.server.zalando_api.clusters import Clusters, error_of, team_of

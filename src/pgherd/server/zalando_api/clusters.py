@@ -12,14 +12,13 @@ from pgherd.controllers.postgresql import Controller
 from pgherd.desired.names import critical_budget_name, primary_budget_name
 from pgherd.errors import NotFound
 from pgherd.facts.key import Key
-from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource, read_status
 from pgherd.facts.objects.view import fields
 from pgherd.facts.redaction import redacted
 from pgherd.history.ledger import Entry, Origin
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import DISRUPTION_BUDGETS, ENDPOINTS, POSTGRESQLS, SERVICES, STATEFUL_SETS, Ref
 from pgherd.observe.history import read_history
-from pgherd.observe.manifest import read_status
 from pgherd.server.zalando_api.times import go_time
 
 

@@ -23,13 +23,13 @@ import msgspec
 
 from pgherd.controllers.postgresql import Controller
 from pgherd.facts.key import Key
-from pgherd.facts.objects.postgresql import PostgresqlResource
+from pgherd.facts.objects.postgresql import PostgresqlResource, read_status
 from pgherd.facts.redaction import redacted
 from pgherd.kube.client import Kube
 from pgherd.kube.queue import Priority, Waiting
 from pgherd.kube.resources import POSTGRESQLS, Resource
 from pgherd.lanes import computed
-from pgherd.observe.manifest import as_object, read_status
+from pgherd.observe.manifest import as_object
 from pgherd.server.zalando_api.times import rfc3339
 
 QUIET = 0.5
