@@ -10,6 +10,7 @@ from msgspec import Struct
 from pgdiagnosis.catalog import Database, Index, Parameters, TableSize
 from pgdiagnosis.causes import Fix, set_field
 from pgdiagnosis.indexes import proposal
+from pgdiagnosis.overcommitment import overcommitment
 from pgdiagnosis.plans import LARGE
 from pgdiagnosis.report import StatementRow
 from pgdiagnosis.units import counted, duration, percent, size
@@ -98,13 +99,6 @@ def on_memory(parameters: Parameters, limit: int) -> Iterator[Advice]:
     for name, each, count, noun in users:
         if sentence := overcommitment(each, count, noun, limit):
             yield Advice("memory", sentence, _parameter(name, free // count, "or raise resources.limits.memory"))
-
-
-def overcommitment(each: int, count: int, noun: str, limit: int) -> str:
-    """Return a sentence if ``count`` processes with ``each`` bytes exceed the limit; otherwise an empty string."""
-    if not limit or each * count <= limit:
-        return ""
-    return f"{counted(count, noun)} may use {size(each)} each, which exceeds the memory limit of {size(limit)}."
 
 
 def for_the_source(advice: Advice) -> Advice:

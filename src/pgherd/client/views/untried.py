@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from pgdiagnosis.care import overcommitment
+from pgdiagnosis.overcommitment import overcommitment
 from pgherd.api.quantity import parse
 from pgherd.desired.context import Context
 from pgherd.desired.databases.schemas import desired_schemas
