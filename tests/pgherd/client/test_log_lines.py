@@ -167,4 +167,6 @@ def test_the_session_of_a_record_gives_the_offset_of_its_zone(start: str, zone: 
         return found.lines[0].time, dict(found.zones)
 
     assert search(hour) == (datetime(2026, 12, 17, hour, tzinfo=UTC), {})
+    older = json.dumps({"timestamp": f"2026-12-17 15:00:00.000 {zone}", "session_start": "2026-12-01 00:00:00 UTC"})
+    assert [line.time for line in read_lines("acid-0", [older, record])] == [search(hour)[0]] * 2
     assert search(15)[1] == {"acid-0": zone}, "Patroni has the local time too"

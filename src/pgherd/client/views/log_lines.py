@@ -103,7 +103,15 @@ def read_lines(source: str, lines: Iterable[str]) -> list[LogLine]:
                 continue
             entry = replace(entry, time=last.time)
         entries.append(entry)
-    return entries
+    offsets = {entry.zone: entry.offset for entry in entries if entry.offset is not None}
+    return [_in_zone(entry, offsets.get(entry.zone)) for entry in entries]
+
+
+def _in_zone(line: LogLine, offset: timedelta | None) -> LogLine:
+    """A process that is older than the setting ``log_timezone`` gives no offset, so other records must."""
+    if line.offset is not None or offset is None or line.time is None:
+        return line
+    return replace(line, time=line.time - offset, offset=offset)
 
 
 def misread_zone(lines: Sequence[LogLine]) -> str:
