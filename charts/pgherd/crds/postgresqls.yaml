@@ -91,9 +91,10 @@ spec:
                 description: Version and parameters of the server.
               teamId:
                 type: string
-                description: 'Owning team: the `team` label, look-ups in the Teams API and in PostgresTeam objects, the upgrade
-                  allow list, `{team}` in DNS names and, if enabled, the beginning of the name. Empty: no human roles (an
-                  error with `enable_team_id_clustername_prefix`).'
+                description: Team that owns the cluster. It is used for the `team` label, for look-ups in the Teams API and
+                  in PostgresTeam objects, for the upgrade allow list, and as `{team}` in DNS names. If it is empty, no person
+                  gets a role. With `enable_team_id_clustername_prefix`, it is required, and the cluster's name must begin
+                  with it.
               volume:
                 type: object
                 properties:
@@ -381,8 +382,8 @@ spec:
                       type: boolean
                       description: By default, the role logs in only with its certificate, and not through a pooler. False
                         only issues the certificate, so that clients can get it first. Needs pgherd's image.
-                description: Role name to options. Each role gets a certificate in the Secret `ROLE.CLUSTER.certificate`,
-                  which is renewed after 60 of its 90 days. Needs `enableServerCertificate`.
+                description: Roles that log in with a certificate, each with its options. Each role gets a certificate in
+                  the Secret `ROLE.CLUSTER.certificate`, which is renewed after 60 of its 90 days. Needs `enableServerCertificate`.
               clone:
                 type: object
                 properties:
@@ -393,8 +394,8 @@ spec:
                       Needs pgherd''s image.'
                   cluster:
                     type: string
-                    description: 'Source cluster. With `timestamp` a name in the archive, otherwise a running cluster in the
-                      same namespace (lower-case letters, digits and `-`, at most 63). Empty: no clone.'
+                    description: Source cluster. With `timestamp`, its archive is restored. Otherwise it must run in the same
+                      namespace. The name has at most 63 lower-case letters, digits and `-`. If it is empty, nothing is cloned.
                   s3_access_key_id:
                     type: string
                     description: '`CLONE_AWS_ACCESS_KEY_ID`.'
@@ -423,7 +424,7 @@ spec:
                       is given.
                 required:
                 - cluster
-                description: Bootstrap from another cluster. Only matters on first initialisation, but stays in the pod environment.
+                description: Take the first data from another cluster. It has no effect later, but stays in the pods' environment.
                   Ignored when `cluster` is an empty string.
               connectionPooler:
                 type: object
@@ -434,9 +435,9 @@ spec:
                   maxDBConnections:
                     type: integer
                     format: int32
-                    description: Most connections to each database, divided by the number of pods (integer division). pgherd's
-                      pooler image applies a new value without new pods. In session mode, a new cluster gets nine tenths of
-                      what `max_connections` allows, unless the option is changed.
+                    description: Maximum number of connections to each database. Each pooler pod gets an equal share, rounded
+                      down. pgherd's pooler image applies a new value without new pods. In session mode, a new cluster gets
+                      nine tenths of what `max_connections` allows, unless the option is changed.
                   mode:
                     type: string
                     enum:
@@ -804,9 +805,9 @@ spec:
                 type: object
                 additionalProperties:
                   type: string
-                description: Database name to owner. Missing databases are created and owners corrected, nothing is dropped.
-                  The name consists of letters, digits, `_` and `-`, the owner is a role of this cluster; other entries are
-                  skipped with a warning.
+                description: Maps each database's name to its owner. Missing databases are created, and owners are corrected.
+                  Nothing is dropped. The name consists of letters, digits, `_` and `-`, the owner is a role of this cluster;
+                  other entries are skipped with a warning.
               deletionProtection:
                 type: boolean
                 description: Refuse to delete this cluster or its namespace. If the resource disappears anyway, the database
@@ -975,8 +976,8 @@ spec:
                       description: Source for the environment variable's value.
                   required: &id014
                   - name
-                description: Environment variables of the Postgres container; cannot override operator-set names (compared
-                  case-insensitively), override all global sources.
+                description: Environment variables of the database container. They override those from the operator's configuration,
+                  but not those that the operator sets itself. Names are compared without case.
               envFrom:
                 type: array
                 items:
@@ -1023,8 +1024,8 @@ spec:
                     items:
                       type: string
                       pattern: ^[-.:_a-zA-Z0-9]+$
-                    description: Ids of the differences between source and target that the switch may leave. Any other difference
-                      refuses it. The status of the operation lists them.
+                    description: IDs of the differences between source and target that you accept. Any other difference prevents
+                      the switch. The status of the operation lists them.
                   address:
                     type: string
                     pattern: ^[-.:a-zA-Z0-9_\[\]]+:[0-9]{1,5}$
@@ -2211,8 +2212,8 @@ spec:
                     tables:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: '`SCHEMA.TABLE` to `empty`, or to a rule for each column: `keep`, `remove`, `hash`, `email`,
-                        `name`, `digits`, `year`, `{value: X}` or `{sql: EXPRESSION}`. `pgherd masking` drafts them.'
+                      description: 'Maps `SCHEMA.TABLE` to `empty`, or to a rule for each column: `keep`, `remove`, `hash`,
+                        `email`, `name`, `digits`, `year`, `{value: X}` or `{sql: EXPRESSION}`. `pgherd masking` drafts them.'
                 description: Database name to the rules for its masked copies, and the clusters that may receive them. Needs
                   PostgreSQL 15.
               masterNodePort:
@@ -2397,7 +2398,7 @@ spec:
                     - quorum
                     description: A transaction is confirmed only after a replica has it; failover then loses no confirmed
                       transaction. With `quorum` any `synchronous_node_count` of the replicas may confirm it, so a slow one
-                      holds up no commit. With a Patroni before version 4 `quorum` means `true`. `false` replicates asynchronously.
+                      delays no commit. With a Patroni before version 4 `quorum` means `true`. `false` replicates asynchronously.
                   synchronous_mode_strict:
                     type: boolean
                     description: 'With synchronous_mode: refuse writes while there is no synchronous replica.'
@@ -2487,8 +2488,8 @@ spec:
                     description: Databases that may be dropped with all their data. Each has to be listed by name, without
                       wildcards.
                 description: Policy for roles and databases that are removed from this manifest. By default they are kept.
-                  It applies only to names that leave in a later edit than the one that sets it. For any other name, add it
-                  again and then remove it.
+                  Set the policy first, and remove the names in a later edit. If a name is already gone, add it again and
+                  then remove it.
               replicaNodePort:
                 type: integer
                 format: int32
@@ -2829,8 +2830,9 @@ spec:
                         is 1.
                   required:
                   - source
-                description: Masked copies of other clusters' databases, by the name that `PostgresDatabase` objects give
-                  in `from`. Removing one drops it, and keeps its branches. Needs PostgreSQL 15.
+                description: Copies of other clusters' databases, with personal data masked. A `PostgresDatabase` object names
+                  one in `from` to get its own copy of it, a branch. Removing one drops it, and keeps its branches. Needs
+                  PostgreSQL 15.
               tenants:
                 type: object
                 properties:
@@ -2845,8 +2847,8 @@ spec:
                     type: integer
                     format: int32
                     minimum: 0
-                    description: Most databases of one namespace, including those whose object was deleted. The default is
-                      10.
+                    description: Maximum number of databases for one namespace, including those whose object was deleted.
+                      The default is 10.
                   connectionLimit:
                     type: integer
                     format: int32
@@ -2862,8 +2864,8 @@ spec:
                     additionalProperties:
                       type: string
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?/[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
-                    description: Database name to the `NAMESPACE/NAME` of the object that gets it. If the database exists,
-                      its owner becomes the object's login, with a new password.
+                    description: Maps a database's name to the `NAMESPACE/NAME` of the `PostgresDatabase` that gets it. If
+                      the database exists, its owner becomes the object's login, with a new password.
                 required:
                 - namespaces
                 description: Lets `PostgresDatabase` objects request a database and a login from other namespaces. Needs PostgreSQL
@@ -2873,8 +2875,8 @@ spec:
                 properties:
                   secretName:
                     type: string
-                    description: Secret mounted at `/tls` (database and pooler pods). Empty string disables the section. A
-                      missing secret keeps pods pending; no check by the operator.
+                    description: Secret mounted at `/tls` (database and pooler pods). Empty string disables the section. If
+                      the Secret is missing, the pods do not start.
                   caFile:
                     type: string
                     description: 'CA file: `SSL_CA_FILE`; relative to `/tls`, or `/tlsca` with `caSecretName`.'
@@ -3017,8 +3019,8 @@ spec:
                       additionalProperties:
                         type: string
                       description: Parameters for the role's new sessions in all databases, such as `search_path`.
-                description: Name of a role of `users` or `preparedDatabases` to its password, memberships and settings. The
-                  superuser takes only a password.
+                description: Password, memberships and settings for roles of `users` or `preparedDatabases`, by the role's
+                  name. The superuser takes only a password.
               users:
                 type: object
                 additionalProperties:
@@ -3055,10 +3057,10 @@ spec:
                     - nosuperuser
                     - NOSUPERUSER
                   nullable: true
-                description: 'Role name to flags: [NO]SUPERUSER, INHERIT, LOGIN, CREATEROLE, CREATEDB, REPLICATION, BYPASSRLS,
-                  all lower or all upper case. Each role gets a password in a Secret; LOGIN is added unless NOLOGIN is given.
-                  Names consist of lower-case letters, digits, `-` and `_`; names of system and protected roles are skipped.
-                  With `enable_cross_namespace_secret` the part before a dot is the namespace of the Secret.'
+                description: 'Maps each role''s name to its flags: [NO]SUPERUSER, INHERIT, LOGIN, CREATEROLE, CREATEDB, REPLICATION,
+                  BYPASSRLS, all lower or all upper case. Each role gets a password in a Secret; LOGIN is added unless NOLOGIN
+                  is given. Names consist of lower-case letters, digits, `-` and `_`; names of system and protected roles
+                  are skipped. With `enable_cross_namespace_secret` the part before a dot is the namespace of the Secret.'
               usersIgnoringSecretRotation:
                 type: array
                 items:

@@ -23,9 +23,10 @@ spec:
     # volumes, and follows a resize with a reload. `parameters` win. `status.tuning` lists each value
     # with its reason.
     tuning: "none"
-  # Owning team: the `team` label, look-ups in the Teams API and in PostgresTeam objects, the upgrade
-  # allow list, `{team}` in DNS names and, if enabled, the beginning of the name. Empty: no human
-  # roles (an error with `enable_team_id_clustername_prefix`).
+  # Team that owns the cluster. It is used for the `team` label, for look-ups in the Teams API and in
+  # PostgresTeam objects, for the upgrade allow list, and as `{team}` in DNS names. If it is empty, no
+  # person gets a role. With `enable_team_id_clustername_prefix`, it is required, and the cluster's
+  # name must begin with it.
   teamId: "acid"
   # Data volume of every database pod (PVC `pgdata-<cluster>-<n>`, access mode ReadWriteOnce, mounted
   # at `/home/postgres/pgdata`).
@@ -153,14 +154,15 @@ spec:
       # Keep this many base backups and this many days in the copy. The default is that of the first
       # archive.
       retain: 30
-  # Bootstrap from another cluster. Only matters on first initialisation, but stays in the pod
+  # Take the first data from another cluster. It has no effect later, but stays in the pods'
   # environment. Ignored when `cluster` is an empty string.
   clone:
     # With `timestamp`: start from this backup of `pgherd backups`, not the newest sound one. Needs
     # pgherd's image.
     backup: "base_000000010000000000000002"
-    # Source cluster. With `timestamp` a name in the archive, otherwise a running cluster in the same
-    # namespace (lower-case letters, digits and `-`, at most 63). Empty: no clone.
+    # Source cluster. With `timestamp`, its archive is restored. Otherwise it must run in the same
+    # namespace. The name has at most 63 lower-case letters, digits and `-`. If it is empty, nothing
+    # is cloned.
     cluster: ""
     # `CLONE_AWS_ACCESS_KEY_ID`.
     s3_access_key_id: "example"
@@ -184,9 +186,9 @@ spec:
   connectionPooler:
     # Pooler image.
     dockerImage: "example"
-    # Most connections to each database, divided by the number of pods (integer division). pgherd's
-    # pooler image applies a new value without new pods. In session mode, a new cluster gets nine
-    # tenths of what `max_connections` allows, unless the option is changed.
+    # Maximum number of connections to each database. Each pooler pod gets an equal share, rounded
+    # down. pgherd's pooler image applies a new value without new pods. In session mode, a new cluster
+    # gets nine tenths of what `max_connections` allows, unless the option is changed.
     maxDBConnections: 1
     # `session` gives each client its own server connection. `transaction` shares them and keeps
     # clients connected in a switchover, but ends all session state with each transaction. The default
@@ -267,9 +269,9 @@ spec:
       -
         # The statements themselves.
         sql: "CREATE TABLE notes (text text)"
-  # Database name to owner. Missing databases are created and owners corrected, nothing is dropped.
-  # The name consists of letters, digits, `_` and `-`, the owner is a role of this cluster; other
-  # entries are skipped with a warning.
+  # Maps each database's name to its owner. Missing databases are created, and owners are corrected.
+  # Nothing is dropped. The name consists of letters, digits, `_` and `-`, the owner is a role of this
+  # cluster; other entries are skipped with a warning.
   databases: {"foo": "example"}
   # Refuse to delete this cluster or its namespace. If the resource disappears anyway, the database
   # keeps running.
@@ -310,8 +312,8 @@ spec:
   # Mount a memory-backed `/dev/shm`. It can only be switched on here: false does not override a
   # global true.
   enableShmVolume: true
-  # Environment variables of the Postgres container; cannot override operator-set names (compared
-  # case-insensitively), override all global sources.
+  # Environment variables of the database container. They override those from the operator's
+  # configuration, but not those that the operator sets itself. Names are compared without case.
   env: []
   # envFrom of the Postgres container, passed through.
   envFrom: []
@@ -321,8 +323,8 @@ spec:
     # Secret whose key `url` connects to the other server:
     # `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it until the operation has ended.
     secretName: "new-server"
-    # Ids of the differences between source and target that the switch may leave. Any other difference
-    # refuses it. The status of the operation lists them.
+    # IDs of the differences between source and target that you accept. Any other difference prevents
+    # the switch. The status of the operation lists them.
     accepted: ["example"]
     # `HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so
     # does the way back of an import.
@@ -392,8 +394,8 @@ spec:
     # Secret whose key `url` connects to the other server:
     # `postgresql://USER:PASSWORD@HOST:PORT/DATABASE`. Keep it until the operation has ended.
     secretName: "old-server"
-    # Ids of the differences between source and target that the switch may leave. Any other difference
-    # refuses it. The status of the operation lists them.
+    # IDs of the differences between source and target that you accept. Any other difference prevents
+    # the switch. The status of the operation lists them.
     accepted: ["example"]
     # `HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so
     # does the way back of an import.
@@ -441,8 +443,9 @@ spec:
       # Clusters that may keep a template of this database, as `NAMESPACE/NAME`. Removing one drops
       # its template and all of its branches.
       receivers: ["preview/acid-preview"]
-      # `SCHEMA.TABLE` to `empty`, or to a rule for each column: `keep`, `remove`, `hash`, `email`,
-      # `name`, `digits`, `year`, `{value: X}` or `{sql: EXPRESSION}`. `pgherd masking` drafts them.
+      # Maps `SCHEMA.TABLE` to `empty`, or to a rule for each column: `keep`, `remove`, `hash`,
+      # `email`, `name`, `digits`, `year`, `{value: X}` or `{sql: EXPRESSION}`. `pgherd masking`
+      # drafts them.
       tables: {"public.customers": {"email": "email", "notes": "remove"}, "public.audit_log": "empty"}
   # Node port of the master service. Applies only when the manifest itself sets
   # `enableMasterNodePort`.
@@ -481,7 +484,7 @@ spec:
     slots: {"example": {"example": "example"}}
     # A transaction is confirmed only after a replica has it; failover then loses no confirmed
     # transaction. With `quorum` any `synchronous_node_count` of the replicas may confirm it, so a
-    # slow one holds up no commit. With a Patroni before version 4 `quorum` means `true`. `false`
+    # slow one delays no commit. With a Patroni before version 4 `quorum` means `true`. `false`
     # replicates asynchronously.
     synchronous_mode: "quorum"
     # With synchronous_mode: refuse writes while there is no synchronous replica.
@@ -521,9 +524,9 @@ spec:
       # Namespace of the secrets of the default users. Ignored with a warning unless
       # `enable_cross_namespace_secret`.
       secretNamespace: "example"
-  # Policy for roles and databases that are removed from this manifest. By default they are kept. It
-  # applies only to names that leave in a later edit than the one that sets it. For any other name,
-  # add it again and then remove it.
+  # Policy for roles and databases that are removed from this manifest. By default they are kept. Set
+  # the policy first, and remove the names in a later edit. If a name is already gone, add it again
+  # and then remove it.
   removal:
     # `disable` (default) revokes LOGIN and the role's other flags. `keep` leaves them. `drop` drops
     # the role and reassigns its objects to the owner of each database. Roles created by hand are
@@ -675,8 +678,9 @@ spec:
   # A synchronous replica that confirms nothing for this long becomes asynchronous, so that commits
   # continue. Patroni checks this every `loop_wait`.
   synchronousTimeoutSeconds: 1
-  # Masked copies of other clusters' databases, by the name that `PostgresDatabase` objects give in
-  # `from`. Removing one drops it, and keeps its branches. Needs PostgreSQL 15.
+  # Copies of other clusters' databases, with personal data masked. A `PostgresDatabase` object names
+  # one in `from` to get its own copy of it, a branch. Removing one drops it, and keeps its branches.
+  # Needs PostgreSQL 15.
   templates:
     example:
       # The database that is copied.
@@ -698,20 +702,21 @@ spec:
     # Namespaces whose objects are served, or `*` for all. Removing one releases its databases, and
     # keeps the data.
     namespaces: ["wiki"]
-    # Most databases of one namespace, including those whose object was deleted. The default is 10.
+    # Maximum number of databases for one namespace, including those whose object was deleted. The
+    # default is 10.
     maxPerNamespace: 10
     # Most connections of each tenant's login. By default there is no limit.
     connectionLimit: 50
     # Extensions that the objects may list.
     extensions: ["pg_trgm"]
-    # Database name to the `NAMESPACE/NAME` of the object that gets it. If the database exists, its
-    # owner becomes the object's login, with a new password.
+    # Maps a database's name to the `NAMESPACE/NAME` of the `PostgresDatabase` that gets it. If the
+    # database exists, its owner becomes the object's login, with a new password.
     assign: {"forge": "wiki/main"}
   # Custom server certificate. Needs a suitable fsGroup so that Postgres can read the files (mode
   # 0640).
   tls:
-    # Secret mounted at `/tls` (database and pooler pods). Empty string disables the section. A
-    # missing secret keeps pods pending; no check by the operator.
+    # Secret mounted at `/tls` (database and pooler pods). Empty string disables the section. If the
+    # Secret is missing, the pods do not start.
     secretName: "acid-example-tls"
     # CA file: `SSL_CA_FILE`; relative to `/tls`, or `/tlsca` with `caSecretName`.
     caFile: "ca.crt"
@@ -726,8 +731,8 @@ spec:
   # Topology spread constraints of database and backup pods. Write a labelSelector: a constraint
   # without one matches nothing.
   topologySpreadConstraints: []
-  # Name of a role of `users` or `preparedDatabases` to its password, memberships and settings. The
-  # superuser takes only a password.
+  # Password, memberships and settings for roles of `users` or `preparedDatabases`, by the role's
+  # name. The superuser takes only a password.
   userOptions:
     example:
       # Your own Secret with the password. pgherd copies it into the role's usual Secret, follows its
@@ -743,11 +748,11 @@ spec:
       adminOf: ["pg_signal_backend"]
       # Parameters for the role's new sessions in all databases, such as `search_path`.
       settings: {"statement_timeout": "5min"}
-  # Role name to flags: [NO]SUPERUSER, INHERIT, LOGIN, CREATEROLE, CREATEDB, REPLICATION, BYPASSRLS,
-  # all lower or all upper case. Each role gets a password in a Secret; LOGIN is added unless NOLOGIN
-  # is given. Names consist of lower-case letters, digits, `-` and `_`; names of system and protected
-  # roles are skipped. With `enable_cross_namespace_secret` the part before a dot is the namespace of
-  # the Secret.
+  # Maps each role's name to its flags: [NO]SUPERUSER, INHERIT, LOGIN, CREATEROLE, CREATEDB,
+  # REPLICATION, BYPASSRLS, all lower or all upper case. Each role gets a password in a Secret; LOGIN
+  # is added unless NOLOGIN is given. Names consist of lower-case letters, digits, `-` and `_`; names
+  # of system and protected roles are skipped. With `enable_cross_namespace_secret` the part before a
+  # dot is the namespace of the Secret.
   users: {"example": ["NOSUPERUSER"]}
   # Roles excluded from any rotation.
   usersIgnoringSecretRotation: ["example"]

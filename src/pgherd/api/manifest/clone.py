@@ -45,9 +45,8 @@ class Clone(ApiModel):
     backup: BackupName | None = None
     """With `timestamp`: start from this backup of `pgherd backups`, not the newest sound one. Needs pgherd's image."""
     cluster: str
-    """Source cluster. With `timestamp` a name in the archive, otherwise a running cluster in the same namespace
-    (lower-case letters, digits and `-`, at most 63). Empty: no clone.
-    """
+    """Source cluster. With `timestamp`, its archive is restored. Otherwise it must run in the same namespace. The name
+    has at most 63 lower-case letters, digits and `-`. If it is empty, nothing is cloned."""
     s3_access_key_id: SecretText | None = None
     """`CLONE_AWS_ACCESS_KEY_ID`."""
     s3_endpoint: str | None = None

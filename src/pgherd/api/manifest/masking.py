@@ -29,9 +29,8 @@ class DatabaseMasking(ApiModel):
     of its branches.
     """
     tables: Annotated[dict[str, Any], WithoutNulls] | None = None
-    """`SCHEMA.TABLE` to `empty`, or to a rule for each column: `keep`, `remove`, `hash`, `email`, `name`, `digits`,
-    `year`, `{value: X}` or `{sql: EXPRESSION}`. `pgherd masking` drafts them.
-    """
+    """Maps `SCHEMA.TABLE` to `empty`, or to a rule for each column: `keep`, `remove`, `hash`, `email`, `name`,
+    `digits`, `year`, `{value: X}` or `{sql: EXPRESSION}`. `pgherd masking` drafts them."""
 
     def admits(self, namespace: str, name: str) -> bool:
         return f"{namespace}/{name}" in (self.receivers or ())

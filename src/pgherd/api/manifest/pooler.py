@@ -28,10 +28,9 @@ class ConnectionPooler(ApiModel):
     docker_image: str | None = Field(default=None, alias="dockerImage")
     """Pooler image."""
     max_db_connections: Int32 | None = Field(default=None, alias="maxDBConnections")
-    """Most connections to each database, divided by the number of pods (integer division). pgherd's pooler image
-    applies a new value without new pods. In session mode, a new cluster gets nine tenths of what `max_connections`
-    allows, unless the option is changed.
-    """
+    """Maximum number of connections to each database. Each pooler pod gets an equal share, rounded down. pgherd's
+    pooler image applies a new value without new pods. In session mode, a new cluster gets nine tenths of what
+    `max_connections` allows, unless the option is changed."""
     mode: Literal["session", "transaction"] | None = None
     """`session` gives each client its own server connection. `transaction` shares them and keeps clients connected in
     a switchover, but ends all session state with each transaction. The default is `session`. A cluster that was

@@ -58,9 +58,8 @@ class Patroni(ApiModel):
     """
     synchronous_mode: Literal[True, False, "quorum"] | None = None
     """A transaction is confirmed only after a replica has it; failover then loses no confirmed transaction. With
-    `quorum` any `synchronous_node_count` of the replicas may confirm it, so a slow one holds up no commit. With a
-    Patroni before version 4 `quorum` means `true`. `false` replicates asynchronously.
-    """
+    `quorum` any `synchronous_node_count` of the replicas may confirm it, so a slow one delays no commit. With a Patroni
+    before version 4 `quorum` means `true`. `false` replicates asynchronously."""
     synchronous_mode_strict: bool | None = None
     """With synchronous_mode: refuse writes while there is no synchronous replica."""
     synchronous_node_count: Int32 | None = None
@@ -75,9 +74,8 @@ class Tls(ApiModel):
     """Secret and file names of the certificate, its key and its authority."""
 
     secret_name: str = Field(alias="secretName")
-    """Secret mounted at `/tls` (database and pooler pods). Empty string disables the section. A missing secret keeps
-    pods pending; no check by the operator.
-    """
+    """Secret mounted at `/tls` (database and pooler pods). Empty string disables the section. If the Secret is missing,
+    the pods do not start."""
     ca_file: str | None = Field(default=None, alias="caFile")
     """CA file: `SSL_CA_FILE`; relative to `/tls`, or `/tlsca` with `caSecretName`."""
     ca_secret_name: str | None = Field(default=None, alias="caSecretName")

@@ -49,10 +49,9 @@ class PostgresqlSpec(ApiModel):
     postgresql: Server
     """Version and parameters of the server."""
     team_id: str = Field(alias="teamId")
-    """Owning team: the `team` label, look-ups in the Teams API and in PostgresTeam objects, the upgrade allow list,
-    `{team}` in DNS names and, if enabled, the beginning of the name. Empty: no human roles (an error with
-    `enable_team_id_clustername_prefix`).
-    """
+    """Team that owns the cluster. It is used for the `team` label, for look-ups in the Teams API and in PostgresTeam
+    objects, for the upgrade allow list, and as `{team}` in DNS names. If it is empty, no person gets a role. With
+    `enable_team_id_clustername_prefix`, it is required, and the cluster's name must begin with it."""
     volume: Volume
     """Data volume of every database pod (PVC `pgdata-<cluster>-<n>`, access mode ReadWriteOnce, mounted at
     `/home/postgres/pgdata`).
@@ -78,13 +77,11 @@ class PostgresqlSpec(ApiModel):
     client_certificates: Annotated[dict[str, ClientCertificate], WithoutNulls] | None = Field(
         default=None, alias="clientCertificates"
     )
-    """Role name to options. Each role gets a certificate in the Secret `ROLE.CLUSTER.certificate`, which is renewed
-    after 60 of its 90 days. Needs `enableServerCertificate`.
-    """
+    """Roles that log in with a certificate, each with its options. Each role gets a certificate in the Secret
+    `ROLE.CLUSTER.certificate`, which is renewed after 60 of its 90 days. Needs `enableServerCertificate`."""
     clone: Clone | None = None
-    """Bootstrap from another cluster. Only matters on first initialisation, but stays in the pod environment. Ignored
-    when `cluster` is an empty string.
-    """
+    """Take the first data from another cluster. It has no effect later, but stays in the pods' environment. Ignored
+    when `cluster` is an empty string."""
     connection_pooler: ConnectionPooler | None = Field(default=None, alias="connectionPooler")
     """Settings shared by both poolers."""
     database_options: Annotated[dict[str, DatabaseOptions], WithoutNulls] | None = Field(
@@ -92,10 +89,9 @@ class PostgresqlSpec(ApiModel):
     )
     """Name of a database of `databases` or `preparedDatabases` to its locale, extensions and first SQL."""
     databases: StringMap | None = None
-    """Database name to owner. Missing databases are created and owners corrected, nothing is dropped. The name
-    consists of letters, digits, `_` and `-`, the owner is a role of this cluster; other entries are skipped with a
-    warning.
-    """
+    """Maps each database's name to its owner. Missing databases are created, and owners are corrected. Nothing is
+    dropped. The name consists of letters, digits, `_` and `-`, the owner is a role of this cluster; other entries are
+    skipped with a warning."""
     deletion_protection: bool | None = Field(default=None, alias="deletionProtection")
     """Refuse to delete this cluster or its namespace. If the resource disappears anyway, the database keeps running."""
     docker_image: str | None = Field(default=None, alias="dockerImage")
@@ -135,9 +131,8 @@ class PostgresqlSpec(ApiModel):
     enable_shm_volume: bool | None = Field(default=None, alias="enableShmVolume")
     """Mount a memory-backed `/dev/shm`. It can only be switched on here: false does not override a global true."""
     env: list[Env] | None = Field(default=None, repr=False)
-    """Environment variables of the Postgres container; cannot override operator-set names (compared
-    case-insensitively), override all global sources.
-    """
+    """Environment variables of the database container. They override those from the operator's configuration, but not
+    those that the operator sets itself. Names are compared without case."""
     env_from: list[EnvFrom] | None = Field(default=None, alias="envFrom", repr=False)
     """envFrom of the Postgres container, passed through."""
     export: Transfer | None = None
@@ -203,9 +198,8 @@ class PostgresqlSpec(ApiModel):
     database named like the cluster, with `-` replaced by `_`.
     """
     removal: Removal | None = None
-    """Policy for roles and databases that are removed from this manifest. By default they are kept. It applies only
-    to names that leave in a later edit than the one that sets it. For any other name, add it again and then remove it.
-    """
+    """Policy for roles and databases that are removed from this manifest. By default they are kept. Set the policy
+    first, and remove the names in a later edit. If a name is already gone, add it again and then remove it."""
     replica_node_port: Int32 | None = Field(default=None, alias="replicaNodePort")
     """Node port of the replica service. Applies only when the manifest itself sets `enableReplicaNodePort`."""
     replica_pooler_node_port: Int32 | None = Field(default=None, alias="replicaPoolerNodePort")
@@ -253,9 +247,8 @@ class PostgresqlSpec(ApiModel):
     checks this every `loop_wait`.
     """
     templates: Annotated[dict[str, Template], WithoutNulls] | None = None
-    """Masked copies of other clusters' databases, by the name that `PostgresDatabase` objects give in `from`. Removing
-    one drops it, and keeps its branches. Needs PostgreSQL 15.
-    """
+    """Copies of other clusters' databases, with personal data masked. A `PostgresDatabase` object names one in `from`
+    to get its own copy of it, a branch. Removing one drops it, and keeps its branches. Needs PostgreSQL 15."""
     tenants: Tenants | None = None
     """Lets `PostgresDatabase` objects request a database and a login from other namespaces. Needs PostgreSQL 15."""
     tls: Tls | None = None
@@ -269,15 +262,13 @@ class PostgresqlSpec(ApiModel):
     matches nothing.
     """
     user_options: Annotated[dict[str, UserOptions], WithoutNulls] | None = Field(default=None, alias="userOptions")
-    """Name of a role of `users` or `preparedDatabases` to its password, memberships and settings. The superuser takes
-    only a password.
-    """
+    """Password, memberships and settings for roles of `users` or `preparedDatabases`, by the role's name. The superuser
+    takes only a password."""
     users: Roles | None = None
-    """Role name to flags: [NO]SUPERUSER, INHERIT, LOGIN, CREATEROLE, CREATEDB, REPLICATION, BYPASSRLS, all lower or
-    all upper case. Each role gets a password in a Secret; LOGIN is added unless NOLOGIN is given. Names consist of
-    lower-case letters, digits, `-` and `_`; names of system and protected roles are skipped. With
-    `enable_cross_namespace_secret` the part before a dot is the namespace of the Secret.
-    """
+    """Maps each role's name to its flags: [NO]SUPERUSER, INHERIT, LOGIN, CREATEROLE, CREATEDB, REPLICATION, BYPASSRLS,
+    all lower or all upper case. Each role gets a password in a Secret; LOGIN is added unless NOLOGIN is given. Names
+    consist of lower-case letters, digits, `-` and `_`; names of system and protected roles are skipped. With
+    `enable_cross_namespace_secret` the part before a dot is the namespace of the Secret."""
     users_ignoring_secret_rotation: Annotated[list[str] | None, Nullable()] = Field(
         default=None, alias="usersIgnoringSecretRotation"
     )

@@ -40,15 +40,14 @@ class Tenants(ApiModel):
     namespaces: list[AllowedNamespace]
     """Namespaces whose objects are served, or `*` for all. Removing one releases its databases, and keeps the data."""
     max_per_namespace: UInt32 | None = Field(default=None, alias="maxPerNamespace")
-    """Most databases of one namespace, including those whose object was deleted. The default is 10."""
+    """Maximum number of databases for one namespace, including those whose object was deleted. The default is 10."""
     connection_limit: Annotated[Int32, Field(ge=1)] | None = Field(default=None, alias="connectionLimit")
     """Most connections of each tenant's login. By default there is no limit."""
     extensions: list[str] | None = None
     """Extensions that the objects may list."""
     assign: Annotated[dict[str, ObjectName], WithoutNulls] | None = None
-    """Database name to the `NAMESPACE/NAME` of the object that gets it. If the database exists, its owner becomes the
-    object's login, with a new password.
-    """
+    """Maps a database's name to the `NAMESPACE/NAME` of the `PostgresDatabase` that gets it. If the database exists,
+    its owner becomes the object's login, with a new password."""
 
     def admits(self, namespace: str) -> bool:
         return namespace in self.namespaces or EVERY_NAMESPACE in self.namespaces

@@ -52,9 +52,8 @@ class Transfer(ApiModel):
     until the operation has ended.
     """
     accepted: list[DifferenceId] | None = None
-    """Ids of the differences between source and target that the switch may leave. Any other difference refuses it. The
-    status of the operation lists them.
-    """
+    """IDs of the differences between source and target that you accept. Any other difference prevents the switch. The
+    status of the operation lists them."""
     address: Address | None = None
     """`HOST:PORT` at which the other server reaches this cluster's primary. An export needs it, and so does the way
     back of an import.

@@ -250,7 +250,9 @@ def connect(  # noqa: PLR0913 - the parameters of a command are its options
         typer.Option("--print", help="Print only this value."),
     ] = None,
     with_password: Annotated[bool, typer.Option("--with-password", help="Put the password into the URI.")] = False,
-    everything: Annotated[bool, typer.Option("--all", help="List all strings, as in a pipe.")] = False,
+    everything: Annotated[
+        bool, typer.Option("--all", help="List all connection strings. That is the default if the output is piped.")
+    ] = False,
     output: Output = Format.TABLE,
 ) -> None:
     """Print connection settings, and open a tunnel if the database is not directly reachable."""
@@ -413,7 +415,7 @@ def why(
     everywhere: Everywhere = False,
     labels: Labels = None,
 ) -> None:
-    """Explain recent changes, and why pending changes are held back."""
+    """Explain recent changes, and why a change in the manifest is not applied yet."""
     from pgherd.cli.inspection import history as history_
 
     run(history_.explain(invocation_of(context), one_or_many(name, everywhere, labels), at, output))

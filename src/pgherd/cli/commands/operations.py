@@ -295,7 +295,7 @@ def backup(  # noqa: PLR0913 - the parameters of a command are its options
     name: NameOrMany = "",
     keep: Annotated[bool, typer.Option("--keep", help="Exempt the backup from the retention.")] = False,
     release: Annotated[
-        str | None, typer.Option(metavar="BACKUP", help="Take none, but let this kept backup expire.")
+        str | None, typer.Option(metavar="BACKUP", help="Take no backup, but let this one of --keep expire.")
     ] = None,
     yes: Yes = False,
     wait: Wait = True,
@@ -305,7 +305,7 @@ def backup(  # noqa: PLR0913 - the parameters of a command are its options
     timeout: OpenTimeout = None,
     output: Output = Format.TABLE,
 ) -> None:
-    """Take a full base backup now, or release a kept one."""
+    """Take a full base backup now, or let one expire that was taken with --keep."""
     clusters = one_or_many(name, everywhere, labels)
     if release is not None:
         from pgherd.cli.recovery import backups

@@ -24,7 +24,7 @@ from pgherd.cli.invocation import run
 from pgherd.cli.output import Format
 from pgherd.cli.results import prints
 
-Backup = Annotated[str, typer.Option(help="With --at: start from this backup instead of the newest sound one.")]
+Backup = Annotated[str, typer.Option(help="With --at: start from this backup instead of the newest undamaged one.")]
 At = Annotated[
     str,
     typer.Option(
@@ -40,7 +40,8 @@ def restore(  # noqa: PLR0913 - the parameters of a command are its options
     name: Name,
     at: At = "",
     backup: Annotated[
-        str, typer.Option(help="Start from this backup instead of the newest sound one. Without --at, stop at its end.")
+        str,
+        typer.Option(help="Start from this backup instead of the newest undamaged one. Without --at, stop at its end."),
     ] = "",
     uid: ArchiveUid = "",
     dump: Annotated[

@@ -56,7 +56,9 @@ SETTINGS = (
     ),
     Setting("exclude-schema", "excludeSchemas", list, "Schema that stays behind.", "Move this schema."),
     Setting("exclude-table", "excludeTables", list, "Table that stays behind, as SCHEMA.TABLE.", "Move this table."),
-    Setting("accept", "accepted", list, "Id of a difference that the switch may leave.", "Refuse this difference."),
+    Setting(
+        "accept", "accepted", list, "ID of a difference between source and target to accept.", "Refuse this difference."
+    ),
     Setting(
         "method",
         "method",
