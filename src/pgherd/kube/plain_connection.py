@@ -22,7 +22,7 @@ from pgherd.kube.credentials import Credentials, load
 from pgherd.kube.light_client import LightClient
 from pgherd.kube.logins import Grant
 from pgherd.kube.throttling import despite_throttling
-from pgherd.kube.websocket import PROTOCOLS, WebSocket, pinging
+from pgherd.kube.websocket import PROTOCOLS, PlainWebSocket, WebSocket, pinging
 from pgherd.plain_http import SWITCHING_PROTOCOLS, Answer, HttpConnection
 
 REUSED_WITHIN = 1.0
@@ -53,8 +53,6 @@ class PlainConnection:
         self, path: str, parameters: list[tuple[str, str]], *, reads: bool = False
     ) -> AsyncIterator[WebSocket]:
         """Open a WebSocket. ``reads`` matters only for the users of a console."""
-        from pgherd.kube.plain_websocket import PlainWebSocket
-
         call = Call("GET", path, f"connect {path}")
         headers = {
             "Connection": "Upgrade",
