@@ -91,6 +91,8 @@ async def delete(invocation: Invocation, name: str, options: DeletionOptions) ->
             output.result(result, options.form)
             raise
         output.result(replace(result, is_complete=options.wait), options.form, _print_deleted)
+        if archive is not None and conditions_of(resource).get("BackedUp", {}).get("reason") == Reason.NO_BACKUP:
+            output.warn(f"{name} had not finished its first base backup, so its archive may restore nothing")
 
 
 async def _await_deletion(session: Session, cluster: Object, labels: Mapping[str, str], seconds: float | None) -> None:

@@ -299,7 +299,7 @@ def describe_data(leader: Member | None, now: float) -> str:
         return "of unknown age: no standby leader runs"
     if report is None or data_age(leader, now) is None:
         stream = "streams" if leader.state == "streaming" else "does not stream"
-        return f"of unknown age: {leader.name} {stream}, and has not reported on its source"
+        return f"of unknown age: {leader.name} {stream}, and has not measured its lag"
     if not report.complete_until:
         state = "received in full, and replayed as spec.standby asks" if report.replays_late else "current"
         return f"{state}: {leader.name} keeps up with its source"
