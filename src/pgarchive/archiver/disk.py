@@ -26,6 +26,9 @@ VARIABLE = "PGARCHIVE_FULL_VOLUME"
 KEEP, SACRIFICE = "keep-archive", "sacrifice-archive"
 FULL = 0.95
 """Fraction of the volume in use at which WAL is discarded."""
+FOR_WRITES, LEAST_FOR_WRITES, MOST_FOR_WRITES = 0.15, 192 * 2**20, 3 * 2**30
+"""Free space that ``sacrifice-archive`` keeps, as a fraction and its bounds in bytes: three times the reserve at which a
+primary becomes read-only."""
 REFUSED_SHARE, REFUSED_FULL = 0.1, 0.8
 """Fractions of the volume: the most that refused WAL may take, and the use at which it is discarded."""
 BACKUP_REQUEST = "backup-wanted"
@@ -52,19 +55,26 @@ class Volume:
         """True if unarchived WAL must be discarded: that is allowed, and the volume is nearly full."""
         if not (self.may_give_up or standby):
             return False
+        size, free = self._space()
+        return free <= self.least_free(size)
+
+    def least_free(self, size: int) -> float:
+        """Return the free bytes at which a volume of this size counts as nearly full."""
+        for_writes = max(min(FOR_WRITES * size, MOST_FOR_WRITES), LEAST_FOR_WRITES) if self.may_give_up else 0
+        return max((1 - self.full) * size, for_writes)
+
+    def _space(self) -> tuple[int, int]:
+        """Return the size and the free bytes. PostgreSQL cannot use the blocks that are reserved for root."""
         volume = os.statvfs(self.data / "pg_wal")
-        # PostgreSQL cannot use the blocks that are reserved for root.
         usable = volume.f_blocks - volume.f_bfree + volume.f_bavail
-        return volume.f_bavail <= (1 - self.full) * usable
+        return usable * volume.f_frsize, volume.f_bavail * volume.f_frsize
 
     def has_room_for_refused(self, waiting: Sequence[str]) -> bool:
         """True if these files of ``pg_wal`` may stay although the archive belongs to another cluster."""
-        wal = self.data / "pg_wal"
-        volume = os.statvfs(wal)
-        usable = volume.f_blocks - volume.f_bfree + volume.f_bavail
+        size, free = self._space()
         # All segments have one size, and they come last.
-        size = len(waiting) * (wal / waiting[-1]).stat().st_size if waiting else 0
-        return size <= REFUSED_SHARE * usable * volume.f_frsize and volume.f_bavail > (1 - REFUSED_FULL) * usable
+        refused = len(waiting) * (self.data / "pg_wal" / waiting[-1]).stat().st_size if waiting else 0
+        return refused <= REFUSED_SHARE * size and free > (1 - REFUSED_FULL) * size
 
     def give_up(self, name: str, reason: object) -> None:
         """Record durably that this file is acknowledged without being archived, and request a base backup."""

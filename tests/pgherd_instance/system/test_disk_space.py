@@ -6,11 +6,14 @@ import os
 import subprocess
 from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from localkube.node import limited_volumes
+from pgarchive.archiver import disk
+from pgherd_instance.system import wal_volume
 from pgherd_instance.system.disk_space import MEBIBYTE, Growth, Volume, tag
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.pgherd_instance.small_disks import fill
@@ -136,3 +139,12 @@ def test_a_full_volume_makes_the_database_read_only(limited: Pod) -> None:
     file.unlink()
     wait("writes go on", lambda: write(pod) == "", pod)
     assert pod.is_primary()
+
+
+@pytest.mark.parametrize("gibibytes", [0.5, 1, 10, 20, 60, 4000])
+@pytest.mark.parametrize("least_reserve", [0, wal_volume.RESERVE])
+def test_a_sacrificed_archive_keeps_the_database_writable(gibibytes, least_reserve):
+    size = int(gibibytes * 2**30)
+    discards_at = disk.Volume.of(Path(), {disk.VARIABLE: disk.SACRIFICE}).least_free(size)
+    after_another_file = int(discards_at) - 16 * 2**20
+    assert not Volume(size, after_another_file, least_reserve).refuses_writes(already=True)
