@@ -45,7 +45,7 @@ def test_tuning() -> None:
         reader.create(**PLAIN, resources={"limits": {"memory": "4Gi", "cpu": "2"}})
         assert "effective_cache_size" in reader.run("pgherd status")
         reader.wait_for_sql("SHOW work_mem", "8MB")
-        reader.run("work_mem")
+        reader.run("work_mem: 16MB")
         reader.wait_for_sql("SHOW work_mem", "16MB")
 
 
