@@ -81,7 +81,7 @@ def test_a_refused_setting_does_not_stop_a_server_that_may_sacrifice_its_archive
     segment.write_bytes(b"")
     refused = {"WALG_FILE_PREFIX": str(tmp_path), "WALG_ENVELOPE_PGP_KEY_PATH": "/key"}
     volume = os.statvfs(tmp_path)
-    full = SimpleNamespace(f_blocks=volume.f_blocks, f_bfree=0, f_bavail=0)
+    full = SimpleNamespace(f_blocks=volume.f_blocks, f_bfree=0, f_bavail=0, f_frsize=volume.f_frsize)
     monkeypatch.setattr(os, "statvfs", lambda _: full)
     with pytest.raises(ConfigurationError):
         push_one(segment, refused)

@@ -27,8 +27,8 @@ KEEP, SACRIFICE = "keep-archive", "sacrifice-archive"
 FULL = 0.95
 """Fraction of the volume in use at which WAL is discarded."""
 FOR_WRITES, LEAST_FOR_WRITES, MOST_FOR_WRITES = 0.15, 192 * 2**20, 3 * 2**30
-"""Free space that ``sacrifice-archive`` keeps, as a fraction and its bounds in bytes: three times the reserve at which a
-primary becomes read-only."""
+"""Free space that ``sacrifice-archive`` keeps, as a fraction and its bounds in bytes: three times the reserve at which
+a primary becomes read-only."""
 REFUSED_SHARE, REFUSED_FULL = 0.1, 0.8
 """Fractions of the volume: the most that refused WAL may take, and the use at which it is discarded."""
 BACKUP_REQUEST = "backup-wanted"
