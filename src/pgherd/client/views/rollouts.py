@@ -104,16 +104,14 @@ def rollout_of(resource: Object, patch: Object | None = None, versions: Mapping[
 
 
 async def confirmed(session: ReadingSession, resource: Object, rollout: Rollout) -> Rollout:
-    """Compare a rollout that is done with the pods, because the status learns of a pod's deletion a moment later.
-
-    A user who may not list pods gets the status alone.
-    """
+    """Compare a rollout that is done with the pods, because the status learns of a pod's deletion a moment later."""
     status = resource.get("status") or {}
     if not (status.get("selector") and status.get("readyMembers")):
         return rollout
     try:
         pods = await session.kube.list(PODS, Selection(rollout.namespace, status["selector"]))
-    except Forbidden:
+    except Forbidden as refusal:
+        session.unread.add("whether a pod has just ended", refusal)
         return rollout
     if sum(pod.status.phase == "Running" and not pod.metadata.deleting for pod in pods) >= status["readyMembers"]:
         return rollout
