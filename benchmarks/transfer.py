@@ -1,7 +1,7 @@
 """The cost of an import: by tables, by databases, and against ``pg_dump`` with ``pg_restore``.
 
     .venv/bin/python benchmarks/transfer.py tables 2000 20000
-    .venv/bin/python benchmarks/transfer.py databases 200 [--method dump]
+    .venv/bin/python benchmarks/transfer.py databases 200 [--method dump] [--way-back]
     .venv/bin/python benchmarks/transfer.py copy 5000
 
 The pod's worker runs in this process, between two servers of the tests. The source's user is no superuser. CPU is that
@@ -49,9 +49,9 @@ def servers(databases: int = 1) -> Iterator[tuple[Server, Server, Path]]:
     """Yield the source, the target and a folder."""
     settings, folder = SETTINGS | load.for_databases(databases), scratch_folder("pgherd-transfer-")
     folder.chmod(0o755)
-    subscribing = {"max_logical_replication_workers": "5", "max_active_replication_origins": str(databases + 4)}
+    settings |= {"max_logical_replication_workers": "5", "max_active_replication_origins": str(databases + 4)}
     try:
-        with managed(MAJOR, **settings) as source, cluster(MAJOR, **settings, **subscribing) as target:
+        with managed(MAJOR, **settings) as source, cluster(MAJOR, **settings) as target:
             yield source, target, folder
     finally:
         shutil.rmtree(folder)
@@ -98,13 +98,13 @@ def by_tables(counts: list[int]) -> None:
     print(f"{counts[-1] / counts[0]:.0f} times the tables cost {ratios}")
 
 
-def by_databases(count: int, method: str) -> None:
+def by_databases(count: int, method: str, *, way_back: bool = False) -> None:
     with servers(count) as (source, target, folder):
         for number in range(count):
             load.with_tables(source, f"tenant_{number}", 2)
         starts = [server.log.stat().st_size for server in (source, target)]
         cpu, began = processor_seconds(source, target), time.monotonic()
-        move = Move.of(target, source, folder, method=method)
+        move = Move.of(target, source, folder, method=method, way_back=way_back)
         message = work(move, "switch", Phase.SWITCHED)
         work(move, "confirm", Phase.DONE)
         print(f"{count} databases: {processor_seconds(source, target) - cpu:.0f} s of CPU, ", end="")
@@ -153,11 +153,12 @@ def main() -> None:
     parser.add_argument("goal", choices=("tables", "databases", "copy"))
     parser.add_argument("sizes", type=int, nargs="+", help="numbers of tables or databases, or megabytes")
     parser.add_argument("--method", choices=("logical", "dump"), default="logical", help="for the goal databases")
+    parser.add_argument("--way-back", action="store_true", help="for the goal databases")
     options = parser.parse_args()
     if options.goal == "tables":
         by_tables(options.sizes)
     for size in options.sizes if options.goal == "databases" else ():
-        by_databases(size, options.method)
+        by_databases(size, options.method, way_back=options.way_back)
     for size in options.sizes if options.goal == "copy" else ():
         against_dump(size)
 

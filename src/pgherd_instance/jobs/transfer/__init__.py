@@ -12,7 +12,7 @@ The program runs in the primary's pod and needs no superuser on the other server
 2. :mod:`follow` copies the :mod:`properties`, the :mod:`schema` and the :mod:`rows`, and proves each table equal. A
    failover of the target can lose rows that the source will not send twice, so it voids all proofs.
 3. :mod:`rehearsal` tries the switch and the cleanup while clients write.
-4. :mod:`differences` compares all the rest, and holds the switch until the user has accepted what does not move.
+4. :mod:`differences` compares all the rest, and delays the switch until the user has accepted what does not move.
 5. :mod:`switch` moves the writes. The return is the same procedure with the sides exchanged.
 6. :mod:`ending` removes slots, publications and state.
 

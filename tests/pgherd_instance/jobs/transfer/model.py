@@ -69,7 +69,7 @@ class Run:
         opening = tuple(place for place, stored in self._begun(taking_over) if stored.settled is not decision)
         for place in opening:
             self._commit(place, decision=decision)
-        self._set_fences(opening, is_closed=False)
+            self._commit(place, is_closed=False)
         for place, stored in self._begun(retiring):
             if stored.settled is not decision:
                 self._commit(place, is_closed=True)

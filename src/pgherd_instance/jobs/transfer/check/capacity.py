@@ -21,7 +21,7 @@ FOR_RELATION = 0.01
 FOR_DATABASE = 2.0
 """Assumed seconds for each database."""
 TURN = 0.5
-"""Assumed seconds of the pause for each database that must wait for its turn."""
+"""Assumed seconds of the pause for each database whose last changes must wait for a turn."""
 LAUNCHES_AT_ONCE_SINCE = 16
 RELATIONS = "SELECT count(*) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname !~ %s"
 # Only client sessions have both a user and a database, and only these two columns are visible for other roles.
@@ -76,7 +76,7 @@ def of_turns(databases: int, subscriber: Mapping[str, str]) -> Iterator[str]:
     fix = "lower wal_retrieve_retry_interval at the target, or " if each > TURN else ""
     yield (
         f"{databases} databases take turns in {subscription_limit.MAX_ENABLED} replication connections, "
-        f"which adds about {duration(waiting * each)} to the pause of writes; "
+        f"which adds about {duration(waiting * each)} to the pause of writes if clients write to all of them; "
         f"for a shorter one, {fix}move fewer databases at a time"
     )
 

@@ -1,7 +1,8 @@
-"""Keeps the list of differences current while a transfer is ready, and holds the switch until they are accepted."""
+"""Keeps the list of differences current while a transfer is ready, and delays the switch until they are accepted."""
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
@@ -15,6 +16,7 @@ from pgherd_instance.jobs.transfer.properties import new_database, roles, server
 from pgherd_instance.jobs.transfer.properties.server_settings import Settings
 from pgherd_instance.jobs.transfer.report import Report
 from pgherd_instance.jobs.transfer.schema import definitions, refusals
+from pgherd_instance.jobs.transfer.servers import visits
 from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Phase
@@ -128,10 +130,9 @@ class Review:
             shared = [*copied.differences(self._meaningful), *server_settings.of_server(settings)]
             self._roles = Cached(servers, (copied, shared))
         copied = self._roles.result[0]
-        found = [*self._roles.result[1]]
-        for follower in followers:
-            found += self._of_database(follower, copied, servers)
-        if (found := ordered(found)) != self._listed:
+        by_link = dict(zip(links, followers, strict=True))
+        each = visits.each(links, lambda link: self._of_database(by_link[link], copied, servers), visits.COMPLEX)
+        if (found := ordered(itertools.chain(self._roles.result[1], *each))) != self._listed:
             store.write(self._transfer, found)
         self._listed = found
         return found

@@ -11,6 +11,8 @@ import time
 from collections import Counter
 from collections.abc import Sequence
 
+from psycopg import sql
+
 from pgarchive.system.progress import duration, readable
 from pgherd_instance.jobs.transfer.ending import cleanup
 from pgherd_instance.jobs.transfer.follow import changes
@@ -30,7 +32,7 @@ from pgherd_instance.jobs.transfer.rows.replication_errors import ErrorFinder
 from pgherd_instance.jobs.transfer.schema import remedies, restore, triggers
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions, Entry
 from pgherd_instance.jobs.transfer.servers import fence, tables
-from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
 from pgherd_instance.jobs.transfer.servers.tables import Table
 from pgjobs import Phase
 
@@ -46,14 +48,25 @@ MIN_COPIES = 2
 """Tables that are handed to the subscription at a time."""
 BATCH = 256 * 2**20
 """More tables are handed over while they total at most these bytes."""
+ANALYZED = """
+SELECT n.nspname, c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.oid >= 16384 AND c.relkind IN ('r', 'p', 'm') AND c.relpersistence <> 't'
+  AND has_schema_privilege(n.oid, 'USAGE') LIMIT %s
+"""
+MANY_TABLES = 100
+"""Tables from which the catalogs need new statistics too."""
 
 
 class Follower:
-    """Keeps the copy of one database current. ``say`` reports the start of a long step."""
+    """Keeps the copy of one database current. ``say`` reports the start of a long step.
+
+    ``awaits_tables`` is True if the last visit only waits for the tables that the subscription copies.
+    """
 
     def __init__(self, transfer: Transfer, link: Link, say: Say) -> None:
         self.link = link
         self.definitions = Definitions()
+        self.awaits_tables = False
         self._transfer = transfer
         self._say = say
         self._apply_pid: int | None = None
@@ -68,13 +81,12 @@ class Follower:
     def discard_if_outdated(self) -> Report | None:
         """Drop the parts of the copy that can no longer become equal. Return a report if the next steps must wait."""
         link = self.link
+        self.awaits_tables = False
         limit = self._transfer.request.max_retained_wal
         if link.source.state.exceeded_limit.get() == limit:
             cleanup.discard(link)
-            released = (
-                f"{link.source} retained more than {readable(limit)} of WAL, so its slots and its copy were dropped"
-            )
-            return Report(Phase.PAUSED, f"{released}. To fix: raise --max-retained-wal, which starts the copy again")
+            cause = f"{link.source} retained more than {readable(limit)} of WAL, so its slots and its copy were dropped"
+            return Report(Phase.PAUSED, f"{cause}. To fix: raise --max-retained-wal, which starts the copy again")
         if link.source.state.exceeded_limit.get() is not None:
             link.source.state.exceeded_limit.delete()
         if not link.target.has_state():
@@ -126,9 +138,9 @@ class Follower:
         replicated = [table for table in tables.replicated(link.source) if table.name in present]
         self._subscribe(replicated)
         self._withdraw_broken(replicated)
-        held = self._start_copies(replicated)
+        postponed = self._start_copies(replicated)
         is_current = self._is_current()
-        if waiting := held or self._copying(replicated) or self._lagging(replicated, is_current=is_current):
+        if waiting := postponed or self._copying(replicated) or self._lagging(replicated, is_current=is_current):
             return waiting
         return self._complete([entry for entry in missing if not entry.early]) or self._compare(replicated)
 
@@ -208,8 +220,8 @@ class Follower:
             return self._report(Phase.PAUSED, f"{problem}; {kept}. To fix: raise --max-retained-wal")
         if not waiting or self._failures >= STUCK_AFTER:
             return None
-        if held := self._backlog():
-            return held
+        if backlog := self._backlog():
+            return backlog
         if subscription_limit.is_another_copying(link, replication.name_of(link)):
             return self._report(Phase.COPY, "waiting for the copy of another database's tables")
         sizes = tables.sizes(link.source)
@@ -260,6 +272,7 @@ class Follower:
             return None
         if problem := self._error_finder.of_copies([table for table in replicated if table.name not in ready]):
             return self._report(Phase.BLOCKED, problem)
+        self.awaits_tables = True
         old = tables.sizes(self.link.source)
         new = tables.sizes(self.link.target)
         sizes = {table.name: old.get(table.name, 0) for table in replicated}
@@ -297,8 +310,7 @@ class Follower:
                 restore.create_late(self.link, indexes[start : start + step])
             restore.create(self.link, [entry for entry in late if not entry.is_index], restore.Mode.DEFERRING)
         if not target.state.is_analyzed.get():
-            with replication.without_lock_timeout(target):
-                target.run("ANALYZE")
+            _analyze(target)
             target.state.is_analyzed.set(True)
         return None
 
@@ -343,3 +355,14 @@ class Follower:
         self._began = None
         postponed = f"; too busy, and compared during the switch: {', '.join(t.name for t in busy)}" if busy else ""
         return Report(Phase.READY, f"{link.source.name}: {len(replicated) - len(busy)} tables are equal{postponed}")
+
+
+def _analyze(target: Database) -> None:
+    """Gather statistics. For a few small tables, those of the catalogs would be nearly all of the work."""
+    names = target.run(ANALYZED, MANY_TABLES).fetchall()
+    with replication.without_lock_timeout(target):
+        if len(names) == MANY_TABLES:
+            target.run("ANALYZE")
+            return
+        for name in names:
+            target.run("ANALYZE {table}", table=sql.Identifier(*name))

@@ -17,6 +17,7 @@ import re
 import threading
 import time
 from collections.abc import Sequence
+from itertools import filterfalse
 
 import psycopg
 from psycopg import sql
@@ -113,7 +114,7 @@ class PublisherGuard:
             subscribers = {replication.name_of(link): link.target for link in links}
             unused = (slot.name for slot in slots.read() if not slot.sender and slot.name in subscribers)
             lagging = [name for name in unused if lag.get(name, 0) > min(LAG_FOR_TURN, self._limit // 8)]
-            for name in sorted(lagging, key=lambda one: -lag[one]):
+            for name in sorted(filterfalse(subscription_limit.is_reserved, lagging), key=lambda one: -lag[one]):
                 with subscribers[name].with_new_session() as target:
                     if subscription_limit.take(Link(self._connected, target), name):
                         return

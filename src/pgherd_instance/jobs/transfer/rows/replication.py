@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import logging
 import re
 import secrets
 import zlib
@@ -21,7 +22,7 @@ from pgarchive.system.waiting import within
 from pgherd_instance.jobs.transfer.rows import subscription_limit
 from pgherd_instance.jobs.transfer.schema import triggers
 from pgherd_instance.jobs.transfer.servers import tables
-from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Server, Transfer
+from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Server, Transfer, first_line
 from pgherd_instance.jobs.transfer.servers.tables import Table
 from pgherd_instance.replication import event_triggers, limits, publishable, subscriptions
 from pgherd_instance.replication.slots import Slots, create_slot
@@ -29,11 +30,17 @@ from pgherd_instance.system import whole_files
 from pgherd_instance.system.errors import FixableError
 from pgjobs.session_options import NO_SESSION_TIMEOUTS
 
+logger = logging.getLogger(__name__)
+
 # Older servers do not let every user read the OID in pg_subscription.
 SUBSCRIBED = """
 SELECT n.nspname, c.relname, r.srsubstate = 'r' FROM pg_subscription_rel r JOIN pg_class c ON c.oid = r.srrelid
 JOIN pg_namespace n ON n.oid = c.relnamespace
 WHERE r.srsubid IN (SELECT subid FROM pg_stat_subscription WHERE subname = %s) AND n.nspname <> %s
+"""
+COPYING = """
+SELECT 1 FROM pg_subscription_rel WHERE srsubstate NOT IN ('s', 'r')
+  AND srsubid IN (SELECT subid FROM pg_stat_subscription WHERE subname = %s) LIMIT 1
 """
 PUBLISHED = """
 SELECT n.nspname, c.relname FROM pg_publication p JOIN pg_publication_rel r ON r.prpubid = p.oid
@@ -50,6 +57,18 @@ WHERE subname = %s AND relid IS NULL
 """
 # This changes only the catalog. So the commit is flushed at once, and no consumer of changes or event trigger sees it.
 FLUSH = "SELECT lo_unlink(lo_create(0))"
+IS_FLUSHED = "SELECT pg_current_wal_flush_lsn() >= %s::pg_lsn"
+UNUSED_POSITION = POSITION + " AND NOT active AND pg_current_wal_lsn() - confirmed_flush_lsn <= %s"
+# Before version 15, a transaction without changes yields a Begin and a Commit message.
+PEEK = """
+SELECT count(*), count(*) FILTER (WHERE chr(get_byte(data, 0)) NOT IN ('B', 'C'))
+FROM pg_logical_slot_peek_binary_changes(%s, NULL, %s::int, 'proto_version', '1', 'publication_names', quote_ident(%s))
+"""
+MAX_PEEKED_MESSAGES = 200
+MAX_PEEKED_WAL = 64 * 2**20
+"""Bytes. The source would write a large transaction to a temporary file, only to show that it exists."""
+FLUSHED_WITHIN = 1.0
+SYSTEM_IDENTIFIER = "SELECT system_identifier FROM pg_control_system()"
 # Dropping a table, which is frequent for temporary ones, leaves the keys of the others alone.
 WITHDRAW = """
 CREATE FUNCTION {name}.withdraw() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER
@@ -194,7 +213,7 @@ def new_slot(link: Link) -> Iterator[str]:
 
 
 def _drop_slots(link: Link) -> None:
-    link.source.state.subscriber_id.set(link.target.value("SELECT system_identifier FROM pg_control_system()"))
+    link.source.state.subscriber_id.set(link.target.or_connected.value(SYSTEM_IDENTIFIER))
     slots(link.source).drop()
 
 
@@ -265,8 +284,7 @@ def enable(link: Link) -> None:
 
 def take_turn(link: Link) -> bool:
     """Make the subscription run. Return True if it has just started."""
-    with subscription_limit.TURN_LOCK:
-        return subscription_limit.take(link, name_of(link))
+    return subscription_limit.take(link, name_of(link))
 
 
 def refresh(link: Link) -> None:
@@ -287,6 +305,11 @@ def subscribed(link: Link) -> dict[str, bool]:
     """Return each subscribed table, with True once its initial copy is complete."""
     rows = link.target.run(SUBSCRIBED, name_of(link), link.target.server.name).fetchall()
     return {tables.name_of(schema, name): is_ready for schema, name, is_ready in rows}
+
+
+def is_copying(link: Link) -> bool:
+    """True if the subscription has a table whose rows have not all arrived."""
+    return link.target.value(COPYING, name_of(link)) is not None
 
 
 def apply_worker(link: Link) -> int | None:
@@ -321,12 +344,42 @@ def catches_up(link: Link, seconds: float) -> bool:
     def has_arrived() -> bool:
         return bool(link.target.value(ARRIVED, position, position, name_of(link)))
 
-    with subscription_limit.TURN_LOCK:
+    with subscription_limit.reserved(name_of(link)):
         take_turn(link)
         if has_arrived():
             return True
         _send_later_position(link.source)
         return within(seconds, has_arrived)
+
+
+def has_nothing_to_deliver(link: Link) -> bool:
+    """True if the target has confirmed every change that the source has committed so far. False means unknown.
+
+    This is for a subscription that waits for its turn. The source decodes the slot as it would for the subscription,
+    and consumes nothing. That costs a fraction of a turn.
+    """
+    source = link.source
+    name = name_of(link)
+    with subscription_limit.reserved(name):
+        if subscriptions.of_database(link.target.session).get(name) is not False:
+            return False
+        if (position := source.value(UNUSED_POSITION, name, MAX_PEEKED_WAL)) is None or not _flush(source, position):
+            return False
+        try:
+            ((messages, changes),) = source.run(PEEK, name, MAX_PEEKED_MESSAGES, source.server.name).fetchall()
+        except psycopg.Error as error:
+            logger.info("cannot read the slot of %s: %s", source, first_line(error))
+            source.close()  # older servers keep invalid caches of the decoder after an error
+            return False
+    return bool(messages < MAX_PEEKED_MESSAGES and not changes)
+
+
+def _flush(source: Database, position: str) -> bool:
+    """True once the WAL is flushed up to the position. Decoding ends there, and an asynchronous commit can be later."""
+    if source.value(IS_FLUSHED, position):
+        return True
+    _send_later_position(source)
+    return within(FLUSHED_WITHIN, lambda: source.value(IS_FLUSHED, position))
 
 
 def _send_later_position(source: Database) -> None:

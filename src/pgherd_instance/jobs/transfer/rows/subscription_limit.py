@@ -1,7 +1,7 @@
 """Lets the subscriptions of many databases take turns, because each running one is a connection to the source.
 
 At most :data:`MAX_ENABLED` are enabled. The slot of a disabled one keeps its changes, so a turn loses nothing. The
-cost is in the pause of a switch: the databases that are disabled catch up one after the other.
+cost is in the pause of a switch: each disabled one with undelivered changes needs a turn there.
 
 The subscription that gives way is one that copies no table, and of those the one with the least lag. So a long
 transaction is not interrupted again and again.
@@ -9,8 +9,10 @@ transaction is not interrupted again and again.
 
 from __future__ import annotations
 
+import contextlib
 import re
 import threading
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from pgarchive.system.waiting import within
@@ -34,6 +36,7 @@ FROM pg_subscription s JOIN pg_database d ON d.oid = s.subdbid LEFT JOIN (
 WHERE strpos(s.subname, %s) = 1 AND (s.subenabled OR w.applies OR s.subname = %s)
 """
 RETRY_INTERVAL = "SELECT setting::float8 / 1000 FROM pg_settings WHERE name = 'wal_retrieve_retry_interval'"
+_reserved: list[str] = []
 
 
 class Subscription(NamedTuple):
@@ -57,25 +60,47 @@ def take_if_free(link: Link, name: str) -> None:
         subscriptions.enable(link.target.session, name)
 
 
+@contextlib.contextmanager
+def reserved(name: str) -> Iterator[None]:
+    """Keep other threads from enabling or disabling the subscription. Fewer than :data:`MAX_ENABLED` may do so."""
+    with TURN_LOCK:
+        _reserved.append(name)
+    try:
+        yield
+    finally:
+        _reserved.remove(name)
+
+
+def is_reserved(name: str) -> bool:
+    return name in _reserved
+
+
 def take(link: Link, name: str) -> bool:
     """Make the subscription run, if it exists. Return True if it was disabled."""
+    with reserved(name):
+        with TURN_LOCK:
+            if not _enable(link, name):
+                return False
+        seconds = STARTS_WITHIN + link.target.value(RETRY_INTERVAL)
+        within(seconds, lambda: any(one.is_running for one in active(link.target).values() if one.name == name))
+    return True
+
+
+def _enable(link: Link, name: str) -> bool:
     others = active(link.target, name)
     if (own := others.pop(name, None)) is None:
         return False
     enabled = [one for one in others.values() if one.is_enabled]
     if (surplus := len(enabled) + 1 - MAX_ENABLED) > 0:
         lag = Slots(link.source.session, f"^{re.escape(link.source.server.name)}").lag()
-        enabled.sort(key=lambda one: (bool(one.copies), one.is_running, lag.get(one.name, 0)))
+        enabled.sort(key=lambda one: (is_reserved(one.name), bool(one.copies), one.is_running, lag.get(one.name, 0)))
         for one in enabled[:surplus]:
             with Database(link.target.server, one.database).with_new_session() as database:
                 subscriptions.disable_one(database.session, one.name)
         within(ENDS_WITHIN, lambda: len(active(link.target).keys() - {name}) < MAX_ENABLED)
-    if own.is_enabled:
-        return False
-    subscriptions.enable(link.target.session, name)
-    seconds = STARTS_WITHIN + link.target.value(RETRY_INTERVAL)
-    within(seconds, lambda: any(one.is_running for one in active(link.target).values() if one.name == name))
-    return True
+    if not own.is_enabled:
+        subscriptions.enable(link.target.session, name)
+    return not own.is_enabled
 
 
 def is_another_copying(link: Link, name: str) -> bool:

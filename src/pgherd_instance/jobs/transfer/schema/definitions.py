@@ -21,7 +21,7 @@ from psycopg import sql
 from pgherd_instance.jobs.transfer.schema import catalogs
 from pgherd_instance.jobs.transfer.servers import left_out
 from pgherd_instance.jobs.transfer.servers.failures import Failure
-from pgherd_instance.jobs.transfer.servers.sides import Database
+from pgherd_instance.jobs.transfer.servers.sides import MORE_SESSIONS, Database
 from pgherd_instance.system.errors import FixableError, InstanceError
 from pgjobs.dumps.column_versions import without_versions
 from pgjobs.transfer import PREFIX
@@ -82,7 +82,8 @@ class Definitions:
         now = catalogs.fingerprint(database, self._catalogs)
         offered = database.server.selection.extensions()
         if (now, offered) != (self._catalogs, self._offered):
-            self.entries = dump(database)
+            with MORE_SESSIONS:
+                self.entries = dump(database)
         self._catalogs = now
         self._offered = offered
         return self.entries

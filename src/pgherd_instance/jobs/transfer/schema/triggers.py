@@ -77,7 +77,7 @@ def check(request: TransferRequest, source: Database) -> Iterator[Obstacle | str
         # They cannot harm a transfer, so one that has begun continues.
         yield problem if source.has_state() else Obstacle(problem, _fix(source, firing))
     else:
-        yield f"{subject} fire for pgherd's DDL; in a trial, they accepted it and wrote no row"
+        yield f"{subject} fire for pgherd's DDL; when pgherd tried it, they accepted it and wrote no row"
 
 
 def _trial(source: Database, *, replicates: bool) -> tuple[str, set[str]]:

@@ -15,7 +15,8 @@ from __future__ import annotations
 import contextlib
 import secrets
 import time
-from typing import LiteralString
+from collections.abc import Sequence
+from typing import LiteralString, NamedTuple
 
 from psycopg import errors, sql
 
@@ -58,11 +59,23 @@ SELECT pid FROM pg_stat_activity
 WHERE datname = current_database() AND usesysid IS NOT NULL AND strpos(application_name, %s) <> 1
   AND pid NOT IN (SELECT pid FROM pg_stat_replication UNION SELECT coalesce(pid, 0) FROM pg_stat_subscription)
 """
+SETTING_VERSIONS = """
+SELECT datname::text, s.xmin::text FROM pg_db_role_setting s JOIN pg_database d ON d.oid = setdatabase
+WHERE setrole = 0 AND datname = ANY (%s)
+"""
 FINISH_WITHIN = 1.0
 """Seconds that running transactions get before their sessions are disconnected."""
 END_WITHIN = 5.0
 """Seconds that they get afterwards."""
 POLL_INTERVAL = 0.02
+
+
+class Closure(NamedTuple):
+    """One closing of a fence. ``version`` is that of the database's settings, which each opening replaces."""
+
+    database: Database
+    token: str
+    version: str
 
 
 def install(database: Database) -> None:
@@ -93,19 +106,29 @@ def is_closed(database: Database) -> bool:
     return bool(database.state.fence_token.get())
 
 
-def close(database: Database) -> str:
-    """Refuse new writes, and return a token for :func:`has_held`. Call :func:`drain` to wait for running writes."""
+def close(database: Database) -> Closure:
+    """Refuse new writes. Call :func:`drain` to wait for running writes."""
     token = secrets.token_hex(8)
     with database.session.transaction():
         database.run(FUNCTION, body=sql.Literal(sql.SQL(REFUSES).format(own=database.server.name).as_string()))
         database.run("ALTER DATABASE {it} SET default_transaction_read_only = on", it=sql.Identifier(database.name))
         database.state.fence_token.set(token)
-    return token
+        ((_, version),) = database.run(SETTING_VERSIONS, [database.name]).fetchall()
+    return Closure(database, token, version)
 
 
-def has_held(database: Database, token: str) -> bool:
-    """True if nothing has opened the fence since :func:`close`, such as the worker of a previous primary."""
-    return database.state.fence_token.get() == token
+def opened_since(closures: Sequence[Closure]) -> list[Database]:
+    """Return the databases of one server whose fence was opened meanwhile, as by the worker of a previous primary.
+
+    Any database shows the settings of all. So only one whose settings have changed needs a login, to read its token.
+    """
+    names = [closure.database.name for closure in closures]
+    versions = dict(closures[0].database.run(SETTING_VERSIONS, names).fetchall())
+    return [
+        database
+        for database, token, version in closures
+        if versions.get(database.name) != version and database.state.fence_token.get() != token
+    ]
 
 
 def drain(database: Database) -> None:

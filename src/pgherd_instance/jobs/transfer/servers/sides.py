@@ -14,6 +14,7 @@ import os
 import threading
 import time
 from collections.abc import Iterator, Mapping
+from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, LiteralString
@@ -50,7 +51,10 @@ REACHABLE: LiteralString = LISTED + " AND has_database_privilege(oid, 'CONNECT')
 SERVICE_DATABASES = frozenset({"rdsadmin", "cloudsqladmin", "alloydbadmin", "azure_maintenance", "azure_sys", "_dodb"})
 MAX_KEPT_SESSIONS = 2
 """Sessions of databases that a thread keeps open in one server."""
+MORE_SESSIONS = threading.RLock()
+"""Lets only one thread of :mod:`visits` at a time open sessions beside those of its link."""
 WRITABLE = "-c default_transaction_read_only=off"
+_KEPT_SESSIONS = ContextVar("kept sessions", default=MAX_KEPT_SESSIONS)
 
 
 @dataclass
@@ -113,10 +117,8 @@ class Server:
         """Return a connection string without the password."""
         keywords = {**LIBPQ, **self.libpq, "dbname": database, "application_name": self.application or self.name}
         keywords.pop("password", None)
-        if "user" not in more and any(self._options.values()):
-            keywords["options"] = " ".join(
-                [keywords.get("options", "-c standard_conforming_strings=on"), *self._options.values()]
-            )
+        if "user" not in more and any(options := list(self._options.values())):
+            keywords["options"] = " ".join([keywords.get("options", "-c standard_conforming_strings=on"), *options])
         return make_conninfo("", **{**keywords, **more})
 
     @property
@@ -138,12 +140,13 @@ class Server:
         return session
 
     def _log_in(self, database: str, more: Mapping[str, str]) -> Session:
+        is_writable = "writable" in self._options  # another thread can add it meanwhile
         conninfo = self.conninfo(database, client_encoding="UTF8", **more)
         try:
             return QuietSession.connect(conninfo, password=self.libpq.get("password"), autocommit=True)
         except psycopg.OperationalError as error:
             # A trigger on logins has tried to write to a fenced database.
-            if "read-only" not in str(error) or "writable" in self._options:
+            if "read-only" not in str(error) or is_writable:
                 raise
         self._options["writable"] = WRITABLE
         return self._log_in(database, more)
@@ -205,7 +208,7 @@ class Database:
             if not self._is_kept:
                 self._recent_of_thread = self.server.recent()
                 idle = [other for other in self._recent_of_thread if other.is_idle]
-                for other in idle[: max(0, len(self._recent_of_thread) + 1 - MAX_KEPT_SESSIONS)]:
+                for other in idle[: max(0, len(self._recent_of_thread) + 1 - _KEPT_SESSIONS.get())]:
                     other.close()
             self._session = self.server.connect(self.name)
         self._recent_of_thread[:] = [*(other for other in self._recent_of_thread if other is not self), self]
@@ -216,6 +219,11 @@ class Database:
         """True if the session can be closed without an effect."""
         busy = (TransactionStatus.ACTIVE, TransactionStatus.INTRANS, TransactionStatus.INERROR)
         return not self._is_kept and self._session is not None and self._session.info.transaction_status not in busy
+
+    @property
+    def or_connected(self) -> Database:
+        """A database of the same server that needs no login, if there is one. Use it to read shared catalogs."""
+        return next((other for other in self.server.recent() if other.is_idle), self)
 
     @property
     def major(self) -> int:
@@ -336,12 +344,24 @@ class Transfer:
 
     def links(self) -> list[Link]:
         """Return the requested databases, and all that have been started. The caller closes them."""
-        pairs = {database.state.source_name.get(): database.name for database in self.target.databases()}
-        pairs.pop("", None)
-        if not any(database.state.decision.get() for database in self.target.databases()):
+        begun = [(one.state.source_name.get(), one.name, one.state.decision.get()) for one in self.target.databases()]
+        pairs = {source: target for source, target, _ in begun if source}
+        if not any(decision for *_, decision in begun):
             for source, target in requested(self.request, self.source):
                 pairs.setdefault(source, target)
         return [Link(Database(self.source, old), Database(self.target, new)) for old, new in sorted(pairs.items())]
+
+
+@contextlib.contextmanager
+def one_session_each(*servers: Server) -> Iterator[None]:
+    """Let this thread keep only one session in each server, and close those at the end."""
+    token = _KEPT_SESSIONS.set(1)
+    try:
+        yield
+    finally:
+        _KEPT_SESSIONS.reset(token)
+        for database in [one for server in servers for one in server.recent()]:
+            database.close()
 
 
 def requested(request: TransferRequest, source: Server) -> list[tuple[str, str]]:

@@ -4,12 +4,16 @@ The decision is one commit in a target, after all rows of all databases. Before 
 After it, :func:`settle` completes the switch, however often it is interrupted. A return is the same move with
 the sides exchanged.
 
+Clients wait for each login, so a pause visits each database three times (:mod:`servers.visits`): to close the source,
+to complete the target, and to open it. The slots of a way back need a fourth visit.
+
 This module only acts. :mod:`~pgherd_instance.jobs.transfer.decision` says when each side accepts writes.
 """
 
 from __future__ import annotations
 
 import contextlib
+import itertools
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
 
@@ -22,9 +26,9 @@ from pgherd_instance.jobs.transfer.properties import logins
 from pgherd_instance.jobs.transfer.rows import compare, direct, replication
 from pgherd_instance.jobs.transfer.schema import definitions, refusals, restore, views
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions, Entry
-from pgherd_instance.jobs.transfer.servers import fence, pauses, tables
+from pgherd_instance.jobs.transfer.servers import fence, pauses, tables, visits
 from pgherd_instance.jobs.transfer.servers.failures import Failure
-from pgherd_instance.jobs.transfer.servers.sides import Database, Link, Transfer
+from pgherd_instance.jobs.transfer.servers.sides import MORE_SESSIONS, Database, Link, Transfer
 from pgherd_instance.jobs.transfer.servers.state import REHEARSAL_OUTDATED
 from pgherd_instance.jobs.transfer.switch import stray_writes, way_back
 from pgherd_instance.replication import limits
@@ -48,33 +52,38 @@ def forward(transfer: Transfer, followers: Sequence[Follower], last: Callable[[S
     """
     request = transfer.request
     links = [follower.link for follower in followers]
-    baselines = {link.target.name: Definitions() for link in links}
-    for link in links:
+    sources = {follower.link: follower.definitions for follower in followers}
+    baselines = {link: Definitions() for link in links}
+
+    def prepare(link: Link) -> None:
         fence.install(link.source)
         if request.replicates and views.materialized(link):
-            with _as_rehearsed(link):
+            with MORE_SESSIONS, _as_rehearsed(link):
                 direct.copy_tables(link, tables.copied_directly(link.source, replicates=True))
                 _refresh_views(link)
         if request.way_back:
             views.record_content(link)
-            way_back.prepare(transfer, link)
-            baselines[link.target.name].of(link.target)
+            with MORE_SESSIONS:  # also keeps two threads from altering the subscriber's role at once
+                way_back.prepare(transfer, link)
+            baselines[link].of(link.target)
+        sources[link].of(link.source)  # now, so that the pause needs no dump
+
+    def complete(link: Link) -> None:
+        stray_writes.record(link)
+        with _as_rehearsed(link):
+            _complete(link, sources[link].of(link.source), replicates=request.replicates)
+
+    def begin_way_back(link: Link) -> None:
+        link.target.state.definitions_at_switch.set(definitions.checksum(baselines[link].of(link.target)))
+        replication.replace_slot(link.back, SLOT_WITHIN)
+
+    visits.each(links, prepare, visits.COMPLEX)
     if refused := next(logins.obstacles_at_target(transfer, links), None):
         raise InstanceError(str(refused))
-    for follower in followers:
-        follower.definitions.of(follower.link.source)  # now, so that the pause needs no dump
-    with _paused(links, Decision.SWITCHED, replicates=request.replicates) as began:
-        for follower in followers:
-            stray_writes.record(follower.link)
-            with _as_rehearsed(follower.link):
-                _complete(follower.link, follower.definitions.of(follower.link.source), replicates=request.replicates)
+    with _paused(links, Decision.SWITCHED, complete, replicates=request.replicates) as began:
         last(links)
         if request.way_back:
-            for link in links:
-                link.target.state.definitions_at_switch.set(
-                    definitions.checksum(baselines[link.target.name].of(link.target))
-                )
-                replication.replace_slot(link.back, SLOT_WITHIN)
+            visits.each(links, begin_way_back)  # a visit of its own, because a new slot waits for the others' copies
     links[0].target.state.decision.set(Decision.SWITCHED)
     _await_replicas(links[0].target)
     return began
@@ -87,11 +96,13 @@ def _complete(link: Link, entries: Sequence[Entry], *, replicates: bool) -> None
     new = (one.key for one in late if one.early or (replicates and one.key not in expected))
     if key := next(iter(definitions.changed(entries, link.target)), "") or next(new, ""):
         raise InstanceError(f"{key} has just changed in {link.source}")
-    _copy_the_rest(link, replicates=replicates)
-    restore.create_late(link, late, restore.Mode.FINAL)
-    restore.create_unvalidated(link, restore.unvalidated(entries, link.target))
-    if not replicates:
-        _refresh_views(link)
+    remaining = _remaining_tables(link, replicates=replicates)
+    with MORE_SESSIONS:
+        direct.copy_rest(link, remaining)
+        restore.create_late(link, late, restore.Mode.FINAL)
+        restore.create_unvalidated(link, restore.unvalidated(entries, link.target))
+        if not replicates:
+            _refresh_views(link)
 
 
 def _refresh_views(link: Link) -> None:
@@ -128,13 +139,20 @@ def back(links: Sequence[Link], current: Sequence[Definitions], accepted: Collec
             compare.run(link, table)
         views.require_refreshed(link, views.unchanged(link.back))
         fence.install(link.source)
-    with _paused(returning, Decision.RETURNED, replicates=True) as began, stray_writes.none_during_return(links):
-        for link, known in zip(links, current, strict=True):
-            if reason := way_back.watch(link, known):
-                raise InstanceError(reason)
-            fence.drain(link.source)
-            with stray_writes.guarded(link, accepted) as guard:
-                _copy_the_rest(link.back, replicates=True, adapts=True, guard=guard)
+    known_at = dict(zip(returning, current, strict=True))
+    closed: dict[Link, stray_writes.Checksums] = {}
+
+    def complete(link: Link) -> None:
+        original = link.back
+        closed[link] = stray_writes.record_return(link)
+        if reason := way_back.watch(original, known_at[link]):
+            raise InstanceError(reason)
+        fence.drain(link.target)
+        with MORE_SESSIONS, stray_writes.guarded(original, accepted) as guard:
+            direct.copy_rest(link, _remaining_tables(link, replicates=True), adapts=True, guard=guard)
+
+    with _paused(returning, Decision.RETURNED, complete, replicates=True) as began:
+        visits.each(returning, lambda link: stray_writes.require_unchanged(link.source, closed[link]))
     returning[0].target.state.decision.set(Decision.RETURNED)
     _await_replicas(returning[0].target)
     return began
@@ -150,23 +168,26 @@ def settle(links: Sequence[Link], decision: Decision, opened: Callable[[], None]
         # A database without a state has been cleaned up already.
         return database.has_state() and database.state.settled.get() != decision
 
-    opening = [link.target for link in links if is_behind(link.target)]
-    for target in opening:
-        target.state.decision.set(decision)
-    for target in opening:
-        replication.unsubscribe(target)
-        target.keep_state_in_catalog()
-        fence.open_(target)
-    opened()
-    for link in links:
+    def open_target(link: Link) -> bool:
+        if is_opening := is_behind(link.target):
+            link.target.state.decision.set(decision)
+            replication.unsubscribe(link.target)
+            link.target.keep_state_in_catalog()
+            fence.open_(link.target)
+        return is_opening
+
+    def retire_source(link: Link) -> None:
         if is_behind(link.source):
             fence.close(link.source)  # again, in case a failover has lost it
             link.source.state.decision.set(decision)
             replication.enable(link.back)
             replication.unpublish(link.source)
             link.source.state.settled.set(decision)
-    for target in opening:
-        target.state.settled.set(decision)
+
+    opening = list(itertools.compress(links, visits.each(links, open_target)))
+    opened()
+    visits.each(links, retire_source)
+    visits.each(opening, lambda link: link.target.state.settled.set(decision))
 
 
 def undo(link: Link) -> None:
@@ -182,40 +203,45 @@ def undo(link: Link) -> None:
 
 
 @contextlib.contextmanager
-def _paused(links: Sequence[Link], move: Decision, *, replicates: bool) -> Iterator[float]:
-    """Stop the writes, and wait for the last change. If the block fails, the writes continue."""
-    if replicates:
-        for link in links:
+def _paused(
+    links: Sequence[Link], move: Decision, complete: Callable[[Link], None], *, replicates: bool
+) -> Iterator[float]:
+    """Stop the writes, and ``complete`` each database after its last change. If anything fails, the writes continue."""
+
+    def finish(link: Link) -> None:
+        fence.drain(link.source)
+        if replicates and not replication.has_nothing_to_deliver(link):
             _require_current(link)
+        if unfenced := fence.unfenced(link.source):
+            raise InstanceError(f"the table {unfenced[0].name} has just been created in {link.source}")
+        complete(link)
+        pauses.hand_over(link)
+
+    if replicates:
+        visits.each(links, _require_current, visits.COMPLEX)
     began = time.monotonic()
     try:
-        tokens = [_stop_writes(link.source, move) for link in links]
-        for link in links:
-            fence.drain(link.source)
-            if unfenced := fence.unfenced(link.source):
-                raise InstanceError(f"the table {unfenced[0].name} has just been created in {link.source}")
+        closures = visits.each(links, lambda link: _stop_writes(link.source, move))
+        visits.each(links, finish, visits.COMPLEX)
         _await_replicas(links[0].source)
-        if replicates:
-            for link in links:
-                _require_current(link)
         yield began
-        for link in links:
-            pauses.hand_over(link)
-        for link, token in zip(links, tokens, strict=True):
-            if not fence.has_held(link.source, token):
-                raise InstanceError(f"{link.source} was opened for writes in between")
+        if opened := fence.opened_since(closures):
+            raise InstanceError(f"{opened[0]} was opened for writes in between")
     except BaseException:
-        for link in links:
-            # If this fails too, the next round of the worker repeats it.
-            with contextlib.suppress(psycopg.Error), link.source.with_new_session() as source:
-                fence.open_(source)
+        visits.each(links, _resume_writes)
         raise
 
 
-def _stop_writes(source: Database, move: Decision) -> str:
+def _stop_writes(source: Database, move: Decision) -> fence.Closure:
     with source.session.transaction():
         pauses.begin(source, move)
         return fence.close(source)
+
+
+def _resume_writes(link: Link) -> None:
+    # If this fails too, the next round of the worker repeats it.
+    with contextlib.suppress(psycopg.Error), link.source.with_new_session() as source:
+        fence.open_(source)
 
 
 def _require_current(link: Link) -> None:
@@ -230,10 +256,8 @@ def _await_replicas(side: Database) -> None:
         within(REPLICAS_WITHIN, lambda: not side.value(BEHIND, position))
 
 
-def _copy_the_rest(
-    link: Link, *, replicates: bool, adapts: bool = False, guard: direct.OverwriteGuard | None = None
-) -> None:
-    """Make the target equal to the fenced source. ``adapts`` is as for :func:`direct.copy_tables`."""
+def _remaining_tables(link: Link, *, replicates: bool) -> list[tables.Table]:
+    """Return the tables to copy, so that the target becomes equal to the fenced source."""
     with_rows = [table for table in tables.read(link.source) if table.has_rows]
     remaining = [table for table in with_rows if table.unreplicated or not replicates]
     replicated = [table for table in with_rows if replicates and not table.unreplicated]
@@ -247,11 +271,12 @@ def _copy_the_rest(
     # Even a current target counts, because it may have been updated after it applied the changes.
     misled = {index.table for index in limits.misleading_indexes(link.target.session)}
     for table in (one for one in replicated if one in unproven or one.oid in ambiguous or one.parts in misled):
-        result = compare.run(link, table, is_fenced=True)
+        with MORE_SESSIONS:
+            result = compare.run(link, table, is_fenced=True)
         if result is None or result.difference:
             remaining.append(table)
     if replicates and remaining:
         sizes = tables.sizes(link.source)
         if large := [table.name for table in remaining if sizes[table.name] > direct.MAX_BYTES_IN_PAUSE]:
             raise InstanceError(f"the table {large[0]} of {link.source} is too large to copy while writes are stopped")
-    direct.copy_rest(link, remaining, adapts=adapts, guard=guard)
+    return remaining

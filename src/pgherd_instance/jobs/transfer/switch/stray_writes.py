@@ -80,17 +80,17 @@ def warning(found: Sequence[Difference], *, has_ended: bool = False) -> str:
     return "".join(sentences) + more
 
 
-@contextlib.contextmanager
-def none_during_return(links: Sequence[Link]) -> Iterator[None]:
-    """Store the checksums of the closed targets. Raise InstanceError if they change while the block runs."""
-    closed = [link.target for link in links]
-    before = [_checksums(database) for database in closed]
-    for database, checksums in zip(closed, before, strict=True):
-        database.state.unfenced_at_return.set(list(checksums.items()))
-    yield
-    for database, checksums in zip(closed, before, strict=True):
-        if written := _differing(checksums, _checksums(database)):
-            raise _just_written(min(written), database)
+def record_return(link: Link) -> Checksums:
+    """Store and return the checksums of the closed side that a return leaves, which is the link's source."""
+    checksums = _checksums(link.source)
+    link.source.state.unfenced_at_return.set(list(checksums.items()))
+    return checksums
+
+
+def require_unchanged(database: Database, recorded: Checksums) -> None:
+    """Raise InstanceError if a client has written to the closed database since :func:`record_return`."""
+    if written := _differing(recorded, _checksums(database)):
+        raise _just_written(min(written), database)
 
 
 @contextlib.contextmanager

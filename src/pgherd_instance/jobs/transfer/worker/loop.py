@@ -31,7 +31,7 @@ from pgherd_instance.jobs.transfer.report import Report, Say
 from pgherd_instance.jobs.transfer.rows import replication, subscription_limit
 from pgherd_instance.jobs.transfer.rows.publisher_guard import PublisherGuard
 from pgherd_instance.jobs.transfer.schema.definitions import Definitions
-from pgherd_instance.jobs.transfer.servers import failures, fence, pauses
+from pgherd_instance.jobs.transfer.servers import failures, fence, pauses, visits
 from pgherd_instance.jobs.transfer.servers.sides import Link, Transfer, first_line
 from pgherd_instance.jobs.transfer.switch import handover, stray_writes, way_back
 from pgherd_instance.jobs.transfer.worker import schedule
@@ -64,7 +64,7 @@ class Worker:
         self._observer = Observer(transfer, self._links)
         self._guard = PublisherGuard(transfer.request.max_retained_wal)
         self._journal = Journal(transfer.directory)
-        self._review = Review(transfer, prepare)
+        self._review = Review(transfer, self._prepare_once)
         self._rehearsal = Rehearsal(transfer, self._say_about)
         self._schedule = schedule.Schedule(transfer, lambda one: self._rehearsal.after(one, one.advance()))
         self._errors = failures.ErrorCounter()
@@ -76,6 +76,7 @@ class Worker:
         self._stray_writes: list[Difference] = []
         self._stray_search = failures.Backoff()
         self._is_ready = False
+        self._is_prepared = False
         self._refusal = transfer.request.refusal
         self._moved: dict[str, str] | None = None
         self._stopped_for: float | None = None
@@ -187,6 +188,7 @@ class Worker:
             return blocked or Report(Phase.INTERRUPTED, "the databases have changed; trying again")
         reports = self._schedule.round(self._followers)
         if self._schedule.visited:
+            self._is_prepared = False
             self._reviewed = None
             for follower, report in reports.items():
                 self._journal.note(follower.link, report.phase, report.message)
@@ -201,10 +203,18 @@ class Worker:
         self._reviewed = self._reviewed or self._review.ready(self._followers, text)
         return self._rehearsal.of_logins(links) or self._reviewed
 
+    def _prepare_once(self) -> None:
+        """Add this cluster's own objects, unless no visit can have changed a copy since they were added."""
+        if not self._is_prepared:
+            self._prepare()
+            self._is_prepared = True
+
     def _undo_switch(self) -> None:
-        for link in self._links():
+        def undo(link: Link) -> None:
             if link.source.exists():
                 handover.undo(link)
+
+        visits.each(self._links(), undo)
 
     # The switch and the return
 
@@ -225,7 +235,7 @@ class Worker:
     def _switch(self) -> None:
         """Decide the switch, and settle it at once, because clients wait."""
         if not self._transfer.request.is_export:
-            self._prepare()
+            self._prepare_once()
         began = handover.forward(self._transfer, self._followers, self._review.before_decision)
         handover.settle(self._links(), Decision.SWITCHED, partial(self._report_opening, began, self._names()))
 
@@ -339,6 +349,7 @@ class Worker:
     def _disconnect(self) -> None:
         self._undecided = None
         self._reviewed = None
+        self._is_prepared = False
         for follower in self._followers:
             follower.link.close()
 
@@ -347,8 +358,7 @@ class Worker:
         if errors:
             time.sleep(RETRY_PAUSES[errors - 1])
         else:
-            links = [one.link for one in self._followers]
-            schedule.pause(links, phase, PAUSES.get(phase, IDLE_PAUSE))
+            schedule.pause(self._followers, phase, PAUSES.get(phase, IDLE_PAUSE))
 
     def _pause_note(self, move: Decision) -> str:
         """Describe the pause of a settled move. It is read once, because the cleanup drops its record."""

@@ -28,6 +28,7 @@ MAX_POLLS = 60
 READING_INTERVAL_FACTOR = 100
 """If temporary tables keep the catalogs changing, reading them takes at most one in so many seconds."""
 MAX_PAUSE = 120.0
+COPY_POLL_INTERVAL = 0.1
 MAX_SHOWN = 3
 RECORDS = "SELECT count(*), sum(xmin::text::bigint) FROM {name}.state"
 
@@ -74,8 +75,8 @@ class Schedule:
                 continue  # one database at a time, so that the source stays usable
             self.visited += 1
             handover.undo(follower.link)
-            hold = follower.discard_if_outdated()
-            is_new = not hold and not follower.link.target.has_state()
+            waiting = follower.discard_if_outdated()
+            is_new = not waiting and not follower.link.target.has_state()
             if is_new and is_copying:
                 self._waiting.add(follower)
                 continue
@@ -83,7 +84,7 @@ class Schedule:
             activity = catalogs.activity(follower.link.source)
             if blocked := self._check(follower, is_new=is_new):
                 return reports | {follower: blocked}
-            reports[follower] = report = hold or self._advance(follower)
+            reports[follower] = report = waiting or self._advance(follower)
             is_copying |= report.phase == Phase.COPY
             if report.phase == Phase.READY:
                 self._ready[follower] = LastVisit(
@@ -141,12 +142,15 @@ def _target_fingerprint(link: Link) -> object:
     return target.run(RECORDS).fetchall(), compare.timeline(target), catalogs.activity(target)
 
 
-def pause(links: Sequence[Link], phase: Phase, seconds: float) -> None:
+def pause(followers: Sequence[Follower], phase: Phase, seconds: float) -> None:
     """Sleep between two rounds. If they read whole catalogs, sleep longer for many or large ones.
 
-    During the copy, the longer pause ends as soon as a table is complete.
+    During the copy, the pause ends as soon as a database has no table left to wait for. The longer pause also ends as
+    soon as any table is complete.
     """
-    time.sleep(seconds)
+    links = [one.link for one in followers]
+    if _copy_ends([one.link for one in followers if one.awaits_tables and phase == Phase.COPY], seconds):
+        return
     if phase in (Phase.READY, Phase.COMPARE):
         return
     with contextlib.suppress(psycopg.Error):  # the next round reports it
@@ -159,6 +163,18 @@ def pause(links: Sequence[Link], phase: Phase, seconds: float) -> None:
         copying = _copies(links) if phase == Phase.COPY else None
         while time.monotonic() < end and (copying is None or (copying and copying == _copies(links))):
             time.sleep(min(1.0, seconds))
+
+
+def _copy_ends(copying: Sequence[Link], seconds: float) -> bool:
+    """Sleep, but return True as soon as the subscription of the first of these databases has copied its tables."""
+    end = time.monotonic() + seconds
+    with contextlib.suppress(psycopg.Error):  # the next round reports it
+        while copying and time.monotonic() < end:
+            time.sleep(COPY_POLL_INTERVAL)
+            if not replication.is_copying(copying[0]):
+                return True
+    time.sleep(max(0.0, end - time.monotonic()))
+    return False
 
 
 def _copies(links: Sequence[Link]) -> list[list[int]]:
