@@ -59,10 +59,12 @@ WHERE subname = %s AND relid IS NULL
 FLUSH = "SELECT lo_unlink(lo_create(0))"
 IS_FLUSHED = "SELECT pg_current_wal_flush_lsn() >= %s::pg_lsn"
 UNUSED_POSITION = POSITION + " AND NOT active AND pg_current_wal_lsn() - confirmed_flush_lsn <= %s"
+CONFIRMED = "SELECT confirmed_flush_lsn::text FROM pg_replication_slots WHERE slot_name = %s AND NOT active"
 # Before version 15, a transaction without changes yields a Begin and a Commit message.
 PEEK = """
 SELECT count(*), count(*) FILTER (WHERE chr(get_byte(data, 0)) NOT IN ('B', 'C'))
-FROM pg_logical_slot_peek_binary_changes(%s, NULL, %s::int, 'proto_version', '1', 'publication_names', quote_ident(%s))
+FROM pg_logical_slot_peek_binary_changes(
+  %s, %s::pg_lsn, %s::int, 'proto_version', '1', 'publication_names', quote_ident(%s))
 """
 MAX_PEEKED_MESSAGES = 200
 MAX_PEEKED_WAL = 64 * 2**20
@@ -359,18 +361,40 @@ def has_nothing_to_deliver(link: Link) -> bool:
     and consumes nothing. That costs a fraction of a turn.
     """
     source = link.source
+    with _waiting(link) as is_waiting:
+        position = is_waiting and source.value(UNUSED_POSITION, name_of(link), MAX_PEEKED_WAL)
+        return bool(position) and _flush(source, position) and _is_empty(link, until=None)
+
+
+def skip_confirmed_wal(link: Link) -> None:
+    """Let the slot of a waiting subscription start at a recent position, so that its next reader decodes less.
+
+    PostgreSQL moves the start only while it decodes WAL that is confirmed already. So after a short turn, the next
+    reader would decode all the server's WAL since the turn before it.
+    """
+    with _waiting(Link(link.source, link.target.or_connected)) as is_waiting:
+        if confirmed := is_waiting and link.source.value(CONFIRMED, name_of(link)):
+            _is_empty(link, until=confirmed)
+
+
+@contextlib.contextmanager
+def _waiting(link: Link) -> Iterator[bool]:
+    """Yield True if the subscription is neither enabled nor running. It then stays so."""
     name = name_of(link)
     with subscription_limit.reserved(name):
-        if subscriptions.of_database(link.target.session).get(name) is not False:
-            return False
-        if (position := source.value(UNUSED_POSITION, name, MAX_PEEKED_WAL)) is None or not _flush(source, position):
-            return False
-        try:
-            ((messages, changes),) = source.run(PEEK, name, MAX_PEEKED_MESSAGES, source.server.name).fetchall()
-        except psycopg.Error as error:
-            logger.info("cannot read the slot of %s: %s", source, first_line(error))
-            source.close()  # older servers keep invalid caches of the decoder after an error
-            return False
+        own = subscription_limit.active(link.target, name).get(name)
+        yield own is not None and not (own.is_enabled or own.is_running)
+
+
+def _is_empty(link: Link, until: str | None) -> bool:
+    """True if the slot has no change before a position, or in all flushed WAL. False also if it cannot be read."""
+    source = link.source
+    try:
+        ((messages, changes),) = source.run(PEEK, name_of(link), until, MAX_PEEKED_MESSAGES, source.server.name)
+    except psycopg.Error as error:
+        logger.info("cannot read the slot of %s: %s", source, first_line(error))
+        source.close()  # older servers keep invalid caches of the decoder after an error
+        return False
     return bool(messages < MAX_PEEKED_MESSAGES and not changes)
 
 

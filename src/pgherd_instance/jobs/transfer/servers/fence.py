@@ -47,17 +47,19 @@ WHERE c.oid = ANY (ARRAY(SELECT relation FROM pg_locks WHERE pid = pg_backend_pi
   AND c.relkind IN ('r', 'p') AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = %s)
 """
 # Autovacuum has no user. A prepared transaction has no process.
+# The functions replace the statistics views, whose joins take a new session milliseconds to plan.
 WRITERS = """
 SELECT DISTINCT l.virtualtransaction, coalesce('process ' || l.pid, 'a prepared transaction')
-FROM pg_locks l LEFT JOIN pg_stat_activity a USING (pid)
+FROM pg_locks l LEFT JOIN pg_stat_get_activity(NULL) a USING (pid)
 WHERE l.database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND l.locktype = 'relation'
   AND l.mode NOT IN ('AccessShareLock', 'RowShareLock', 'SIReadLock')
   AND (l.pid IS NULL OR a.usesysid IS NOT NULL AND strpos(a.application_name, %s) <> 1)
 """
 CLIENTS = """
-SELECT pid FROM pg_stat_activity
-WHERE datname = current_database() AND usesysid IS NOT NULL AND strpos(application_name, %s) <> 1
-  AND pid NOT IN (SELECT pid FROM pg_stat_replication UNION SELECT coalesce(pid, 0) FROM pg_stat_subscription)
+SELECT pid FROM pg_stat_get_activity(NULL)
+WHERE datid = (SELECT oid FROM pg_database WHERE datname = current_database()) AND usesysid IS NOT NULL
+  AND strpos(application_name, %s) <> 1 AND pid NOT IN (
+    SELECT pid FROM pg_stat_get_wal_senders() UNION ALL SELECT coalesce(pid, 0) FROM pg_stat_get_subscription(NULL))
 """
 SETTING_VERSIONS = """
 SELECT datname::text, s.xmin::text FROM pg_db_role_setting s JOIN pg_database d ON d.oid = setdatabase

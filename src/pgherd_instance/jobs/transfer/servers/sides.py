@@ -34,12 +34,15 @@ from pgjobs.session_options import NO_SESSION_TIMEOUTS
 from pgjobs.transfer import TransferRequest
 
 # These override the settings of the role and the database. Both sides must print values in the same way.
-SETTINGS: LiteralString = f"""{NO_SESSION_TIMEOUTS};
+OVERRIDES: LiteralString = """
 SET search_path = pg_catalog; SET statement_timeout = 0; SET lock_timeout = '2s'; SET row_security = off;
 SET default_transaction_read_only = off; SET synchronous_commit = on;
 SET default_transaction_isolation = 'read committed'; SET client_min_messages = error; SET timezone = 'GMT';
 SET datestyle = 'ISO, MDY'; SET intervalstyle = postgres; SET extra_float_digits = 3; SET bytea_output = hex;
 SET lc_monetary = 'C'; SET standard_conforming_strings = on; SET xmloption = content; SET array_nulls = on"""
+SETTINGS: LiteralString = f"{NO_SESSION_TIMEOUTS}; {OVERRIDES}"
+"""The first statements of a program that does not know the server's version."""
+TIMEOUTS_SINCE = {"idle_in_transaction_session_timeout": 10, "idle_session_timeout": 14, "transaction_timeout": 17}
 QUIET: LiteralString = "SET log_statement = none; SET log_min_error_statement = panic"
 """Keeps password hashes out of this cluster's log."""
 LIBPQ = {"connect_timeout": "10", "keepalives_idle": "10", "keepalives_interval": "5", "keepalives_count": "3"}
@@ -131,13 +134,25 @@ class Server:
         """Open a session in autocommit mode. The default is the database of the URL."""
         session = self._log_in(database or self.libpq.get("dbname", "postgres"), more)
         try:
-            session.execute(f"{SETTINGS}; {SILENCE}" + (f"; {QUIET}" if self.is_local else ""))
+            session.execute("; ".join(self._first_statements(session)).encode())
             if not self._options.get("silent"):
                 self._options["silent"] = event_triggers.login_options(session, always=self.is_local)
         except BaseException:
             session.close()
             raise
         return session
+
+    def _first_statements(self, session: Session) -> Iterator[str]:
+        """Yield :data:`SETTINGS` and ``SILENCE`` as plain statements where possible. They cost less."""
+        major = session.info.server_version // 10000
+        yield from (f"SET {name} = 0" for name, since in TIMEOUTS_SINCE.items() if major >= since)
+        yield OVERRIDES
+        if not self.is_local:
+            yield SILENCE
+            return
+        yield f"SET session_replication_role = replica; {QUIET}"  # this cluster's user is a superuser
+        if major >= event_triggers.LOGIN_TRIGGERS_SINCE:
+            yield "SET event_triggers = off"
 
     def _log_in(self, database: str, more: Mapping[str, str]) -> Session:
         is_writable = "writable" in self._options  # another thread can add it meanwhile

@@ -219,6 +219,7 @@ def _paused(
 
     if replicates:
         visits.each(links, _require_current, visits.COMPLEX)
+        visits.each(links, replication.skip_confirmed_wal, visits.COMPLEX)
     began = time.monotonic()
     try:
         closures = visits.each(links, lambda link: _stop_writes(link.source, move))
