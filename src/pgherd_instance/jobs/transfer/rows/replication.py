@@ -362,8 +362,8 @@ def has_nothing_to_deliver(link: Link) -> bool:
     """
     source = link.source
     with _waiting(link) as is_waiting:
-        position = is_waiting and source.value(UNUSED_POSITION, name_of(link), MAX_PEEKED_WAL)
-        return bool(position) and _flush(source, position) and _is_empty(link, until=None)
+        position = source.value(UNUSED_POSITION, name_of(link), MAX_PEEKED_WAL) if is_waiting else None
+        return position is not None and _flush(source, position) and _is_empty(link, until=None)
 
 
 def skip_confirmed_wal(link: Link) -> None:

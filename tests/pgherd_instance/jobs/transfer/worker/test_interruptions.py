@@ -33,9 +33,8 @@ while True:
 """
 
 
-def killed_until(move: Move, goal: str, after: str, **changes: object) -> int:
+def killed_until(move: Move, goal: str, after: str, patience: float = 0.05, **changes: object) -> int:
     """Kill workers a random time after they report ``after``, until one reaches the goal. Return the kills."""
-    patience = 0.05
     for kills in range(18):
         command = [sys.executable, "-c", WORKER]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as worker:
@@ -72,6 +71,22 @@ def test_the_worker_is_killed_in_every_phase(service: Server, local: Server, dir
     assert run(serving, shop, "SELECT DISTINCT remark FROM orders") == [("none",)]
     second.assert_complete(serving)
     assert traces(serving, shop) == traces(serving, other) == []
+
+
+def test_the_worker_is_killed_while_it_switches_several_databases_at_a_time(
+    service: Server, local: Server, directory: Path
+) -> None:
+    shops = [new_shop(service) for _ in range(5)]
+    move = Move.of(local, service, directory, *shops)
+    move.reach("ready")
+    with Shop(shops[0], service, local) as first, Shop(shops[-1], service, local) as last:
+        assert killed_until(move, "switched", "switch", patience=0.3, stage="switch")
+        first.progress()
+        last.progress()
+    move.reach("done", stage="confirm")
+    first.assert_complete(local)
+    last.assert_complete(local)
+    assert [traces(local, shop) for shop in shops] == [[]] * len(shops)
 
 
 @contextlib.contextmanager
