@@ -165,24 +165,37 @@ async def perform(
     action: str,
     arguments: Mapping[str, str],
     results: output.Results = output.UNRECORDED,
+    *,
+    is_result: bool = True,
 ) -> PostgresOperation:
     """Request an operation without asking, and :func:`follow` it."""
     manifest = await requests.operation_manifest(session, name, action, arguments)
-    return await follow(session, await requests.request(session, name, manifest), results)
+    return await follow(session, await requests.request(session, name, manifest), results, is_result=is_result)
 
 
 async def follow(
-    session: LightSession, operation: PostgresOperation, results: output.Results = output.UNRECORDED
+    session: LightSession,
+    operation: PostgresOperation,
+    results: output.Results = output.UNRECORDED,
+    *,
+    is_result: bool = True,
 ) -> PostgresOperation:
-    """Print the progress and return the finished operation. Raises PgherdError with the reason if it fails."""
+    """Print the progress and return the finished operation. Raises PgherdError with the reason if it fails.
+
+    Unless it ``is_result`` of the command, no last line says that it has ended.
+    """
     what = (
         f"the {operation.spec.action.lower()} check" if operation.spec.arguments.get("check") else operation.spec.action
     )
     shown = f"pgherd status {operation.spec.cluster} -n {session.namespace} shows the progress"
     if what in ("Upgrade", "Restore", "Move"):
         shown += f", and kubectl delete pgop {operation.metadata.name} -n {session.namespace} cancels it"
+    began = time.monotonic()
     with on_interrupt(f"{what} continues without this command; {shown}"):
-        return await _follow(session, operation, results)
+        ended = await _follow(session, operation, results)
+    if is_result:
+        output.say(f"{ended.spec.action}: {ended.status.message}, {time.monotonic() - began:.1f} s after the request")
+    return ended
 
 
 async def _follow(session: LightSession, operation: PostgresOperation, results: output.Results) -> PostgresOperation:
@@ -205,5 +218,4 @@ async def _follow(session: LightSession, operation: PostgresOperation, results: 
             await asyncio.sleep(PAUSE)
     if present.status.phase != "Succeeded":
         raise PgherdError(f"{present.spec.action} failed: {present.status.message}")
-    output.say(f"{present.spec.action}: {present.status.message}, {time.monotonic() - begin:.1f} s after the request")
     return present

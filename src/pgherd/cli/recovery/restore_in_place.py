@@ -39,8 +39,9 @@ async def restore(invocation: Invocation, name: str, at: str, request: Operation
             checked = None
             # The restore begins with the same checks. They come first only for a question, or for an edit.
             if request.dry_run or not request.yes or left_out:
+                only_check = {**arguments, "check": "true"}
                 async with time_limit(request.timeout):
-                    checked = await perform(session, name, "Restore", {**arguments, "check": "true"})
+                    checked = await perform(session, name, "Restore", only_check, is_result=request.dry_run)
             for note in in_place_notes(name, when):
                 output.note(note)
             edit = ManifestEdit(session, source, {"spec": {"postgresql": {"parameters": dict.fromkeys(left_out)}}})
