@@ -5099,8 +5099,7 @@ spec:
                 type: array
                 items:
                   type: string
-                description: Extensions to create, of those in the cluster's `spec.tenants.extensions`. They are never updated
-                  or dropped.
+                description: Extensions to create, of those in the cluster's `spec.tenants.extensions`. They are never dropped.
               from:
                 type: string
                 pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$

@@ -20,8 +20,7 @@ spec:
     name: "example"
     # Namespace of the cluster. The default is that of this object.
     namespace: "example"
-  # Extensions to create, of those in the cluster's `spec.tenants.extensions`. They are never updated
-  # or dropped.
+  # Extensions to create, of those in the cluster's `spec.tenants.extensions`. They are never dropped.
   extensions: ["example"]
   # Makes the database a branch: a copy of this entry of the cluster's `spec.templates`, or `empty`. A
   # branch is dropped when its object is deleted or expires. The field cannot be added, changed or

@@ -40,7 +40,7 @@ class PostgresDatabaseSpec(LocaleOptions):
     cluster: ClusterReference
     """The cluster, whose `spec.tenants` must admit this namespace. It can change only to one that has the data."""
     extensions: list[str] | None = None
-    """Extensions to create, of those in the cluster's `spec.tenants.extensions`. They are never updated or dropped."""
+    """Extensions to create, of those in the cluster's `spec.tenants.extensions`. They are never dropped."""
     from_: Name | None = Field(default=None, alias="from")
     """Makes the database a branch: a copy of this entry of the cluster's `spec.templates`, or `empty`. A branch is
     dropped when its object is deleted or expires. The field cannot be added, changed or removed later.
