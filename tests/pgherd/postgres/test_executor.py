@@ -49,12 +49,12 @@ async def clients(tmp_path: Path) -> AsyncIterator[Clients]:
 
 
 async def test_a_refused_role_blocks_only_its_own_database(server: Server, conn: Connection, clients: Clients) -> None:
-    spec = {"users": {"pg_bad": [], "shop": []}, "databases": {"bad": "pg_bad", "shop": "shop"}}
+    spec = {"users": {"bad": [], "shop": []}, "databases": {"bad": "bad", "shop": "shop"}}
     seen = make_cluster([LEADER], spec=spec)
-    catalogs = await read_catalogs(conn, ["pg_bad", "shop"])
+    catalogs = await read_catalogs(conn, ["bad", "shop"])
     made = plan_cluster(replace(seen, observed=replace(seen.observed, catalogs=catalogs)))
     statements = tuple(
-        replace(section, steps=tuple(step for step in section.steps if _is_about(step, "bad", "pg_bad", "shop")))
+        replace(section, steps=tuple(_reserved(step) for step in section.steps if _is_about(step, "bad", "shop")))
         for section in made.sections
     )
     begun: list[Step] = []
@@ -72,6 +72,11 @@ async def test_a_refused_role_blocks_only_its_own_database(server: Server, conn:
     finally:
         await conn.execute("DROP DATABASE IF EXISTS shop")
         await conn.execute("DROP ROLE IF EXISTS shop")
+
+
+def _reserved(step: Step) -> Step:
+    """Give the role ``bad`` a name that the server refuses. The planner would skip such a role."""
+    return replace(step, **{name: "pg_bad" for name in ("role", "owner") if getattr(step, name, "") == "bad"})
 
 
 def _is_about(step: Step, *names: str) -> bool:
