@@ -103,6 +103,7 @@ def _begin(name: str) -> None:
 def _wait_for_primary(conninfo: str, data: Path) -> None:
     """Wait until the server accepts writes. Raises InstanceError if its recovery stalls."""
     limit = StallLimit(END_OF_RECOVERY, lambda: replay.current_segment(data))
+    began = time.monotonic()
     while not limit.is_reached():
         try:
             with sessions.connect(conninfo) as server:
@@ -110,5 +111,5 @@ def _wait_for_primary(conninfo: str, data: Path) -> None:
                     return
         except psycopg.OperationalError as error:
             logger.info("waiting for the server: %s", str(error).strip())
-        time.sleep(0.5)
+        time.sleep(min(0.5, 0.05 + (time.monotonic() - began) / 4))
     raise InstanceError(f"the server is still in recovery, and has replayed nothing for {END_OF_RECOVERY:.0f} s")

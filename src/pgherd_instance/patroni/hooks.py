@@ -27,16 +27,20 @@ from pgherd_instance.patroni.features import (
     lost_commits,
     lost_slots,
     member_settings,
+    own_sessions,
+    planned_restart,
     reinitialize,
     replay_stop,
     reused_files,
     right_to_lead,
     right_to_write,
     scheduled_jobs,
+    short_sleeps,
     slowness,
     state_stamp,
     upgrade_pause,
     upgrades,
+    wakeups,
     wal_volume,
 )
 from pgherd_instance.patroni.fixes import bootstrap, interrupted_rewind, quorum_votes, wal_summaries
@@ -92,6 +96,7 @@ AFTER_CYCLE = (
     archive.UPDATES.write,
     state_stamp.renew,
     member_settings.LOADED.hurry,
+    wakeups.STREAMS.expect,
 )
 """Each takes ``Ha``. They run outside Patroni's handler for unexpected errors, so an exception ends Patroni."""
 
@@ -138,6 +143,10 @@ WRAPPERS: Wrappers = {
         interrupted_rewind.check_data_first,
     ),
     "patroni.ha.Ha._handle_dcs_error": (bootstrap.wait_for_dcs,),
+    "patroni.ha.Ha._process_multisync_replication": (
+        planned_restart.STANDBYS.choose_after_return,
+        short_sleeps.until_synchronous,
+    ),
     "patroni.ha.Ha.acquire_lock": (keepalive.note_time,),
     "patroni.ha.Ha.cancel_initialization": (failed_start.report_bootstrap, bootstrap.delete_marker),
     "patroni.ha.Ha.recover": (
@@ -160,6 +169,10 @@ WRAPPERS: Wrappers = {
         replay_stop.add_target,
     ),
     "patroni.postgresql.config.ConfigHandler.get_server_parameters": (_change_parameters,),
+    "patroni.postgresql.config.ConfigHandler.reload_config": (
+        own_sessions.reload_without_session,
+        short_sleeps.until_reloaded,
+    ),
     "patroni.postgresql.postmaster.PostmasterProcess.start": (
         wal_volume.CARETAKER.place,
         local_replicas.confine,

@@ -5,7 +5,7 @@ Patroni releases the lock at once. Otherwise it always gives the replicas anothe
 follows within milliseconds. So we check more often, and wait for the exit first. Both ways of releasing the lock remain
 Patroni's own.
 
-The new primary sleeps for two seconds after it has chosen a synchronous standby, and labels its pod only afterwards. A
+The new primary waits up to two seconds after it has chosen a synchronous standby, and labels its pod only afterwards. A
 Service that selects by this label would have no endpoint in that time.
 
 kube-proxy applies changes at most once a second, so the new primary is reachable a second after the old one has left

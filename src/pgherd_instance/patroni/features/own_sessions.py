@@ -20,12 +20,11 @@ from pgjobs.session_options import USUAL_DEFAULTS, USUAL_ISOLATION
 logger = logging.getLogger(__name__)
 
 RELOAD_TIME = 1.0
-"""Seconds for the postmaster to load its files. Patroni waits as long."""
+"""Seconds for the postmaster to load its files. Patroni waits at most as long."""
 
 
 def install() -> None:
     wrap("patroni.psycopg.connect", _connect)
-    wrap("patroni.postgresql.config.ConfigHandler.reload_config", _reload)
 
 
 def _connect(connect: Original, *arguments: Any, **keywords: Any) -> Any:
@@ -39,7 +38,7 @@ def _connect(connect: Original, *arguments: Any, **keywords: Any) -> Any:
     return session
 
 
-def _reload(reload_config: Original, handler: Any, config: dict[str, Any], sighup: bool = False) -> None:
+def reload_without_session(reload_config: Original, handler: Any, config: dict[str, Any], sighup: bool = False) -> None:
     try:
         reload_config(handler, config, sighup)
     except (PostgresConnectionException, psycopg.Error):

@@ -75,12 +75,13 @@ class Stream:
             _wake_recovery(process.pid)
 
 
+STANDBYS = AwaitedStandbys()
+
+
 def install() -> None:
-    standbys = AwaitedStandbys()
     wrap("patroni.postgresql.Postgresql.wait_for_port_open", _notice_start)
-    wrap("patroni.postgresql.Postgresql.restart", standbys.note_restart)
-    wrap("patroni.ha.Ha._process_multisync_replication", standbys.choose_after_return)
-    wrap("patroni.ha.Ha._process_quorum_replication", standbys.choose_after_return)
+    wrap("patroni.postgresql.Postgresql.restart", STANDBYS.note_restart)
+    wrap("patroni.ha.Ha._process_quorum_replication", STANDBYS.choose_after_return)
     wrap("patroni.ha.Ha.follow", Stream().reconnect)
 
 

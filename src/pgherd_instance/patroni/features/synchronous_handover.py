@@ -1,6 +1,6 @@
 """A replica hands the synchronous role to another one before it stops as planned.
 
-Patroni's replica waits only until the primary has released it. The primary names the successor two seconds later. If it
+Patroni's replica waits only until the primary has released it. The primary names the successor only afterwards. If it
 failed in between, no member could be promoted, and the only other copy of the last commits would be down.
 
 The replica waits before each restart and shutdown. The operator also sends ``POST /step_aside`` before it deletes a
@@ -25,7 +25,7 @@ from pgherd_instance.system.patching import Original, add, wrap
 
 logger = logging.getLogger(__name__)
 
-POLL_INTERVAL = 0.2
+POLL_INTERVAL = 0.1
 CONFIRMED_WITHIN = 4.0
 """Seconds beyond its cycles in which the primary confirms a new synchronous standby."""
 STAYS_ASIDE = 30.0

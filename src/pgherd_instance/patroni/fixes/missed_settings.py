@@ -2,8 +2,8 @@
 
 ``ConfigHandler.reload_config`` compares new settings with those of the running server. In the state ``starting`` it
 cannot, and assumes that they are already in effect: it neither writes them to ``postgresql.conf`` nor reports a pending
-restart. A reload also takes a second, in which another thread can restart the server. It then overwrites the pending
-restart that this start has reported. This patch repeats the comparison until one server has run throughout it.
+restart. A reload also takes up to a second, in which another thread can restart the server. It then overwrites the
+pending restart that this start has reported. This patch repeats the comparison until one server has run throughout it.
 """
 
 from __future__ import annotations
