@@ -7,7 +7,9 @@ heartbeats too, so that it can act as soon as it leads.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import logging
+import math
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -27,8 +29,8 @@ from pgherd.kube.caches import Caches
 from pgherd.kube.client import Kube, Preconditions
 from pgherd.kube.heartbeats import Heartbeats
 from pgherd.kube.resources import PODS, POSTGRESQLS
-from pgherd.observe.reachability import reachable
-from pgherd.plan.silent_pods import Suspicion, suspicions
+from pgherd.observe.reachability import accepts_connections, reachable
+from pgherd.plan.silent_pods import REASON, Suspicion, may_return, suspicions
 from pgjobs.values import format_time
 
 logger = logging.getLogger(__name__)
@@ -36,8 +38,8 @@ logger = logging.getLogger(__name__)
 INTERVAL = 1.0
 CLUSTERS_AT_ONCE = 100
 """Limits the open sockets. A node has about this many pods at most."""
-REASON = "NodeSilent"
-"""Reason of the event, and of the pod's condition ``Ready``."""
+RETURNS_WITHIN = 120.0
+"""Seconds after a node was last late in which its pods are checked. Its kubelet has corrected them by then."""
 
 
 @dataclass(frozen=True)
@@ -53,12 +55,39 @@ class SilentNodes:
 
     async def run(self) -> NoReturn:
         heartbeats = Heartbeats(self.kube)
+        readmission: asyncio.Task[None] | None = None
+        last_late = -math.inf
         async with asyncio.TaskGroup() as group:
             group.create_task(heartbeats.informer.run())
             while True:
                 await asyncio.sleep(INTERVAL)
-                if (late := heartbeats.overdue(time.monotonic())) and self.leads():
+                if late := heartbeats.overdue(now := time.monotonic()):
+                    last_late = now
+                if now > last_late + RETURNS_WITHIN or not self.leads():
+                    continue
+                # A task of its own, because it waits for the pods that are still silent.
+                if readmission is None or readmission.done():
+                    readmission = group.create_task(self._readmit_all(late))
+                if late:
                     await self._check_all(late)
+
+    async def _readmit_all(self, late: frozenset[str]) -> None:
+        gone = lost(self.caches.nodes())
+        marked = [pod for pod in self.caches.store(PODS) if may_return(pod, late, gone)]
+        for batch in range(0, len(marked), CLUSTERS_AT_ONCE):
+            await asyncio.gather(*map(self._readmit, marked[batch : batch + CLUSTERS_AT_ONCE]))
+
+    async def _readmit(self, pod: Pod) -> None:
+        """Take the mark back if the pod accepts connections, and has not changed meanwhile."""
+        key = self.caches.store(PODS).cluster_of(pod)
+        resource = self.caches.get(POSTGRESQLS, *key) if key else None
+        if resource is None or not self.is_managed(resource) or not await accepts_connections(pod):
+            return
+        ref, version = PODS.at(*pod.key), pod.metadata.resource_version
+        # The next round tries again, and the kubelet does the same later.
+        with contextlib.suppress(PgherdError):
+            await self.kube.patch(ref, _set_ready(pod, status="True"), subresource="status", version=version)
+            logger.info("%s: put Pod/%s back into its Services, because it answers again", key, ref.name)
 
     async def _check_all(self, late: frozenset[str]) -> None:
         pods, gone = self.caches.store(PODS), lost(self.caches.nodes())
@@ -93,13 +122,14 @@ class SilentNodes:
         if suspicion.replace:
             await self.kube.delete(ref, Preconditions(pod.metadata.uid, version))
             return f"deleted Pod/{ref.name}, so that the pooler gets a pod on another node: {why}"
-        await self.kube.patch(ref, _not_ready(pod, why), subresource="status", version=version, urgent=True)
+        mark = _set_ready(pod, status="False", reason=REASON, message=why)
+        await self.kube.patch(ref, mark, subresource="status", version=version, urgent=True)
         return f"took Pod/{ref.name} out of its Services: {why}"
 
 
-def _not_ready(pod: Pod, why: str) -> list[dict[str, object]]:
+def _set_ready(pod: Pod, **fields: str) -> list[dict[str, object]]:
     """Return a JSON patch, because a merge patch would replace all conditions."""
     index = [condition.type for condition in pod.status.conditions].index("Ready")
     now = format_time(datetime.now(UTC))
-    condition = {"type": "Ready", "status": "False", "reason": REASON, "message": why, "lastTransitionTime": now}
+    condition = {"type": "Ready", **fields, "lastTransitionTime": now}
     return [{"op": "replace", "path": f"/status/conditions/{index}", "value": condition}]

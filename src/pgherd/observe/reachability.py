@@ -21,15 +21,28 @@ async def reachable(pods: Sequence[Pod], port: int = PORT) -> dict[str, bool]:
     return {pod.metadata.name: answer for pod, answer in zip(pods, answers, strict=True) if answer is not None}
 
 
+async def accepts_connections(pod: Pod, port: int = PORT) -> bool:
+    """True if the pod's server listens."""
+    try:
+        await _connect(pod.status.pod_ip, port)
+    except OSError:
+        return False
+    return True
+
+
 async def _answers(address: str, port: int) -> bool | None:
     try:
-        async with asyncio.timeout(TIMEOUT):
-            _, writer = await asyncio.open_connection(address, port)
+        await _connect(address, port)
     except ConnectionError:
         return True  # only a running machine refuses or resets
     except TimeoutError:
         return False
     except OSError as error:
         return False if error.errno in _SILENCE else None
-    writer.close()
     return True
+
+
+async def _connect(address: str, port: int) -> None:
+    async with asyncio.timeout(TIMEOUT):
+        _, writer = await asyncio.open_connection(address, port)
+    writer.close()

@@ -4,11 +4,13 @@ Kubernetes does the first after 50 s and the second after 350 s. A new primary i
 
 Invariant: a pod counts as silent only on three facts. Its node is late with its heartbeat, its address does not answer,
 and a *witness* does: a pod of the cluster on a punctual node. So a stopped kubelet, an outage of the API server and a
-broken network of the operator each change nothing. If the node is running after all, its kubelet makes the pod ready
-again.
+broken network of the operator each change nothing.
 
-So the operator writes the pod's condition ``Ready``. Deleting the pod or removing a label would outlast a mistake, and
-the scheduler could put the replacement on the same node.
+The operator writes the pod's condition ``Ready``, which the kubelet corrects if the node is running after all. Deleting
+the pod or removing a label would outlast a mistake, and the scheduler could put the replacement on the same node.
+
+After a partition, the kubelet needs up to a minute for that, because its watch waits for a back-off. So the operator
+takes its own mark back when the pod accepts connections again. The pod is then as Kubernetes alone would have left it.
 """
 
 from __future__ import annotations
@@ -20,6 +22,8 @@ from pgherd.facts.objects.pods import Pod
 from pgherd.facts.poolers import LABEL
 
 MEMBERS = ""
+REASON = "NodeSilent"
+"""Reason of the event, and of the pod's condition ``Ready``."""
 
 
 @dataclass(frozen=True)
@@ -54,6 +58,13 @@ def suspicions(cluster: str, pods: Sequence[Pod], late: Collection[str], lost: C
             # Not earlier, because the scheduler would put the new pod on the same node.
             found.append(Suspicion(pod, [other for other, _ in punctual], replace=True))
     return [suspicion for suspicion in found if suspicion.witnesses]
+
+
+def may_return(pod: Pod, late: Collection[str], lost: Collection[str]) -> bool:
+    """True if only the operator's mark keeps the pod from being ready, and Kubernetes has not given its node up."""
+    objections = [(one.type, one.reason) for one in pod.status.conditions if one.status != "True"]
+    is_given_up = pod.spec.node_name in late and pod.spec.node_name in lost
+    return objections == [("Ready", REASON)] and not is_given_up and not pod.metadata.deleting
 
 
 def _group(cluster: str, pod: Pod) -> str | None:

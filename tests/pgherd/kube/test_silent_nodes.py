@@ -14,32 +14,33 @@ from typing import Any
 import pytest
 
 from pgherd.controllers.report import Reporter
-from pgherd.controllers.silent_nodes import REASON, SilentNodes
+from pgherd.controllers.silent_nodes import SilentNodes
 from pgherd.kube.caches import Caches, Scope
 from pgherd.kube.client import Kube, Selection
 from pgherd.kube.events import Recorder
 from pgherd.kube.heartbeats import NAMESPACE
 from pgherd.kube.resources import EVENTS, LEASES, NAMESPACES, NODES, PODS, POSTGRESQLS, Resource
 from pgherd.observe.reachability import PORT
+from pgherd.plan.silent_pods import REASON
 from tests.pgherd.kube.conftest import new_namespace, serve_postgresqls
 from tests.support.host.addresses import free_address
 from tests.support.host.polling import until
 
 pytestmark = [pytest.mark.system, pytest.mark.skipif(sys.platform != "linux", reason="needs socket filters")]
 
-SO_ATTACH_FILTER = 26
+SO_ATTACH_FILTER, SO_DETACH_FILTER = 26, 27
 DROP_EVERY_PACKET = struct.pack("HBBI", 0x06, 0, 0, 0)
 """The BPF program ``return 0``."""
 SILENT = free_address()
 REFUSING = free_address()
 
 
-@pytest.fixture(autouse=True)
-def _silence() -> Iterator[None]:
+@pytest.fixture
+def silent() -> Iterator[socket.socket]:
     program = ctypes.create_string_buffer(DROP_EVERY_PACKET)
     with socket.create_server((SILENT, PORT)) as listener:
         listener.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(program)))
-        yield
+        yield listener
 
 
 async def create(kube: Kube, kind: Resource[Any], metadata: dict[str, Any], **rest: Any) -> None:
@@ -68,7 +69,7 @@ async def operating(kube: Kube, namespace: str) -> AsyncIterator[None]:
             task.cancel()
 
 
-async def test_only_silent_pods_of_late_nodes_are_changed(kube: Kube) -> None:
+async def test_only_silent_pods_of_late_nodes_are_changed(kube: Kube, silent: socket.socket) -> None:
     await serve_postgresqls(kube)
     namespace = await new_namespace(kube)
     await create(kube, NAMESPACES, {"name": NAMESPACE})
@@ -100,3 +101,10 @@ async def test_only_silent_pods_of_late_nodes_are_changed(kube: Kube) -> None:
     assert {name: pod.ready for name, pod in pods.items()} == {"db-0": False, "db-1": True, "db-2": True, "db-3": True}
     conditions = [(one.type, one.reason) for one in pods["db-0"].status.conditions]
     assert conditions == [("PodScheduled", ""), ("Ready", REASON)]
+
+    async def is_back() -> bool:
+        return (await kube.get(PODS.at(namespace, "db-0"))).ready
+
+    silent.setsockopt(socket.SOL_SOCKET, SO_DETACH_FILTER, 0)
+    async with operating(kube, namespace):
+        await until(is_back)

@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from pgherd.facts.objects.metadata import Metadata
 from pgherd.facts.objects.pods import Pod, PodSpec, PodStatus
 from pgherd.facts.objects.view import Condition
-from pgherd.plan.silent_pods import suspicions
+from pgherd.plan.silent_pods import REASON, may_return, suspicions
 
 
 def pod(name: str, node: str, *, ready: bool = True, deleted: str | None = None) -> Pod:
@@ -64,3 +64,15 @@ def test_a_pooler_without_a_ready_pod_is_replaced_once_its_node_is_lost() -> Non
 
 def test_a_member_is_never_replaced() -> None:
     assert actions(pod("db-0", "a", ready=False), POOLERS[1], lost=("a",)) == []
+
+
+def test_only_the_operators_own_mark_is_taken_back() -> None:
+    def returns(*conditions: Condition, late: str = "a", lost: str = "") -> bool:
+        return may_return(Pod(spec=PodSpec(node_name="a"), status=PodStatus(conditions=conditions)), {late}, {lost})
+
+    mark = Condition(type="Ready", status="False", reason=REASON)
+    assert returns(mark, Condition(type="ContainersReady", status="True"))
+    assert not returns(mark, Condition(type="ContainersReady", status="False"))
+    assert not returns(Condition(type="Ready", status="False")), "Kubernetes has marked it"
+    assert not returns(mark, lost="a"), "Kubernetes would have marked it"
+    assert returns(mark, late="", lost="a"), "its kubelet runs again"
