@@ -36,6 +36,7 @@ def install(*, with_etcd: bool) -> None:
 
 def main() -> int:
     """Run Patroni with our patches."""
+    from pgarchive.system import allocator
     from pgherd_instance.system import imports
 
     with imports.fast():
@@ -45,6 +46,7 @@ def main() -> int:
         from pgherd_instance.postgres import connection
 
         install(with_etcd=uses_etcd(connection.patroni()))
+    allocator.trim()
     return int(patroni() or 0)
 
 

@@ -10,7 +10,6 @@ from typing import Any, LiteralString
 import psycopg
 from psycopg.conninfo import make_conninfo
 
-from pgdiagnosis import log_texts
 from pgherd_instance.postgres import connection
 from pgjobs.session_options import USUAL_DEFAULTS
 
@@ -73,6 +72,9 @@ def message(error: psycopg.Error) -> str:
     """Return the server's message without details and row values, or else that of the driver."""
     if not error.diag.message_primary:
         return str(error).strip()
+    # Imported on demand: its patterns take 1 MiB and 20 ms in each program.
+    from pgdiagnosis import log_texts
+
     return log_texts.error_message(error.diag.message_primary, error.sqlstate or "", error.diag.context or "")
 
 

@@ -24,10 +24,11 @@ from pathlib import Path
 from typing import NoReturn
 
 from pgarchive.system import allocator
+from pgherd_instance.system import immortal
 
 SHARED = (
-    "argparse", "concurrent.futures.thread", "dataclasses", "gzip", "http.server", "lzma", "msgspec", "psutil",
-    "psycopg", "shlex", "tempfile", "urllib.request", "urllib3", "yaml",
+    "argparse", "concurrent.futures.thread", "dataclasses", "google_crc32c", "gzip", "http.server", "lzma", "mmap",
+    "msgspec", "patroni.utils", "psutil", "psycopg", "shlex", "tempfile", "urllib.request", "urllib3", "yaml",
 )  # fmt: skip
 """Libraries of the programs. Some have one user only, but importing them here saves 5 MiB in the other children too.
 
@@ -62,8 +63,10 @@ def load_shared() -> None:
     gc.disable()
     for name in SHARED:
         importlib.import_module(name)
+    immortal.make_modules_immortal()
     gc.freeze()
     gc.enable()
+    allocator.trim()
 
 
 def start(
