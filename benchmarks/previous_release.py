@@ -1,10 +1,12 @@
 """Write pauses and idle cost of this checkout, beside those of the previous release.
 
-    .venv/bin/python benchmarks/previous_release.py [--rounds 2] [--events 3]
+    .venv/bin/python benchmarks/previous_release.py [--rounds 2] [--events 3] [--idle 60] [--versions previous now]
 
 Needs root, ``make images`` and idle cores. In each round, each version gets a new real Kubernetes, its own chart, and
 its production example with two members and one pooler. The order of the versions alternates. A pause is a session's
 longest time between two acknowledged rows; it writes or reconnects every 0.2 s. The table has the medians.
+A replica's new pod counts from its deletion until it streams. The primary's node is cut off until clients write again,
+and its return counts until the cluster and all its pods are ready.
 ``--events 50`` shows whether Patroni's memory stays flat. The exit status is 1 if a row is lost.
 """
 
@@ -32,13 +34,30 @@ from tests.pgherd.api.scripts import program
 from tests.support.clients.driver_clients import PROGRAMS, TABLE, Clients, writing
 from tests.support.kube.api_client import eventually
 from tests.support.platform.clusters import Cluster
-from tests.support.platform.production_site import BUCKET, NAME, ROOT, STATE, Relay, kubernetes, process_of, run, site
+from tests.support.platform.production_site import (
+    BUCKET,
+    NAME,
+    ROOT,
+    STATE,
+    Relay,
+    kubernetes,
+    process_of,
+    run,
+    site,
+)
 from tests.support.stores.object_stores import Servers
 from tests.system.update_drill import OWNER, PREVIOUS, previous_checkout, rows
 
 HOME = STATE / "benchmark"
-REST, IDLE = 15, 60
-"""Seconds before the idle time, and of it."""
+REST = 15
+"""Seconds before the idle time."""
+PROGRAMS_OF_POD = {
+    "Patroni": "pgherd_instance.patroni",
+    "sampler": "pgherd_instance\0sampler",
+    "archiver": "\0archiver\0",
+    "supervisor": "pgherd_instance.supervise",
+    "PostgreSQL's children": "postgres: ",
+}
 CALM = 3
 """Seconds after an event, in which the new primary refreshes its statistics."""
 
@@ -91,15 +110,17 @@ def requests_of_members() -> Counter[str]:
     return Counter("reads" if one["verb"] in ("get", "list", "watch") else "writes" for one in own)
 
 
-def measure_idle(version: Version, cluster: Cluster) -> None:
+def measure_idle(version: Version, cluster: Cluster, idle: float) -> None:
     primary = partial(processes, cluster, cluster.primary())
     time.sleep(REST)
     before, seconds = requests_of_members(), cpu_seconds(primary())
-    time.sleep(IDLE)
+    time.sleep(idle)
     for kind, count in requests_of_members().items():
-        version.note(f"Idle members' API {kind} in a minute", count - before[kind])
-    version.note("Idle primary, millicores", (cpu_seconds(primary()) - seconds) / IDLE * 1000)
+        version.note(f"Idle members' API {kind} in a minute", (count - before[kind]) * 60 / idle)
+    version.note("Idle primary, millicores", (cpu_seconds(primary()) - seconds) / idle * 1000)
     version.note("Idle primary, MiB", anonymous_mebibytes(primary()))
+    for name, command in PROGRAMS_OF_POD.items():
+        version.note(f"Idle primary, MiB of {name}", anonymous_mebibytes(primary(), command))
     for _ in range(3):
         began = time.monotonic()
         version.pgherd("psql", NAME, "-c", "SELECT 1")
@@ -133,6 +154,43 @@ def measure_pause(version: Version, cluster: Cluster, clients: Clients, title: s
     time.sleep(CALM)
 
 
+def replace_replica(version: Version, cluster: Cluster) -> None:
+    # Each new WAL position changes the pod's annotation. The kubelet would first spend up to two seconds on that.
+    time.sleep(CALM)
+    streams = partial(cluster.ask, "SELECT max(backend_start) FROM pg_stat_replication WHERE state = 'streaming'")
+    (replica,), old_stream, began = cluster.replicas(), streams(), time.monotonic()
+    cluster.api.call("DELETE", f"{cluster.core}/pods/{replica}")
+    eventually(lambda: streams() != old_stream, "the old pod has stopped")
+    version.note("Replica's new pod, until the old one stops, s", time.monotonic() - began)
+    eventually(lambda: streams() not in (None, old_stream), "the new pod streams")
+    version.note("Replica's new pod, until it streams, s", time.monotonic() - began)
+    eventually(cluster.healthy, "the replica is synchronous")
+
+
+def return_node(version: Version, cluster: Cluster) -> None:
+    node = cluster.pods()[cluster.primary()]["spec"]["nodeName"]
+    (replica,) = cluster.replicas()
+    successor = cluster.pods()[replica]["status"]["podIP"]
+    kubernetes("node", node, "cut")
+    try:
+        eventually(lambda: cluster.writable(replica), "the successor accepts writes")
+    finally:
+        kubernetes("node", node, "on")
+    began = time.monotonic()
+
+    def pods_are_ready() -> bool:
+        conditions = (one for pod in cluster.children("pods").values() for one in pod["status"]["conditions"])
+        return all(one["status"] == "True" for one in conditions if one["type"] == "Ready")
+
+    steps = {
+        "the old primary streams": lambda: cluster.ask("SELECT count(*) FROM pg_stat_replication", successor),
+        "all is ready": lambda: pods_are_ready() and cluster.healthy(),
+    }
+    for name, is_reached in steps.items():
+        eventually(is_reached, name)
+        version.note(f"Node's return, until {name}, s", time.monotonic() - began)
+
+
 def writer(cluster: Cluster, suffix: str) -> tuple[list[str], int]:
     cluster.wait_routed(suffix)
     login = {"user": OWNER["user"], "dbname": OWNER["database"], "password": cluster.password(OWNER["user"])}
@@ -140,10 +198,10 @@ def writer(cluster: Cluster, suffix: str) -> tuple[list[str], int]:
     return ["env", "WRITER_PAUSE=0.2", sys.executable, str(PROGRAMS / "writer.py"), address, "1", "0"], 1
 
 
-def measure(version: Version, cluster: Cluster, times: int) -> None:
+def measure(version: Version, cluster: Cluster, times: int, idle: float) -> None:
     cluster.wait_settled(members=2)
     eventually(lambda: cluster.condition("BackedUp").get("status") == "True", "it has a backup")
-    measure_idle(version, cluster)
+    measure_idle(version, cluster, idle)
     with cluster.connect(**OWNER) as session:
         session.execute(TABLE)
     events = {
@@ -158,6 +216,9 @@ def measure(version: Version, cluster: Cluster, times: int) -> None:
                 measure_pause(version, cluster, clients, title, event)
             patroni = anonymous_mebibytes(processes(cluster, f"{NAME}-0"), "pgherd_instance.patroni")
             version.note(f"{title}, Patroni afterwards, MiB", patroni)
+    for _ in range(times):
+        replace_replica(version, cluster)
+    return_node(version, cluster)
     assert clients.acknowledged() <= rows(cluster), "acknowledged rows are lost"
     version.note("Operator's image, MB", (version.checkout / "build/images/operator.tar").stat().st_size / 1e6)
 
@@ -166,19 +227,26 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=2)
     parser.add_argument("--events", type=int, default=3, help="repetitions of each event in a round")
+    parser.add_argument("--idle", type=float, default=60, help="seconds in which the idle cost is measured")
+    parser.add_argument("--versions", nargs="+", choices=("previous", "now"), default=["previous", "now"])
     options = parser.parse_args()
-    previous, present = Version(previous_checkout()), Version(ROOT)
+    versions = [Version(ROOT if name == "now" else previous_checkout()) for name in options.versions]
     pooler = {"numberOfInstances": 1, "mode": "transaction"}
     small = {"numberOfInstances": 2, "connectionPooler": pooler, "maintenanceWindows": None}
     for number in range(options.rounds):
-        for version in (previous, present) if number % 2 else (present, previous):
+        for version in versions if number % 2 else reversed(versions):
             print(version.checkout, flush=True)
             run(sys.executable, "-m", "compileall", "-qq", version.checkout / "src")
             with Servers(s3_bucket=BUCKET) as servers:
                 relay = Relay(servers.variables("s3", "")["AWS_ENDPOINT"])
                 with site(HOME, relay, version.checkout, **small) as cluster:
-                    measure(version, cluster, options.events)
+                    measure(version, cluster, options.events, options.idle)
     kubernetes("wipe")
+    if len(versions) == 2:
+        compare(*versions)
+
+
+def compare(previous: Version, present: Version) -> None:
     print(f"| | {PREVIOUS} | Now | Ratio |\n|---|---|---|---|")
     for name in present.figures:
         before, now = (statistics.median(version.figures[name]) for version in (previous, present))
