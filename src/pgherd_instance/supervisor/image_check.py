@@ -70,7 +70,7 @@ def main(majors: Sequence[str]) -> int:
     except InstanceError as error:
         raise InstanceError(str(error).replace(str(environment.paths.combined.resolve()), "")) from None
     termination_log.write(termination_log.one_line(warnings))
-    logger.info("the check passed%s", "".join(f"; {warning}" for warning in warnings))
+    logger.info("the image check passed%s", "".join(f"; {warning}" for warning in warnings))
     return 0
 
 

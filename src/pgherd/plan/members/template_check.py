@@ -201,7 +201,7 @@ def _held(cluster: Cluster, pods: CheckPods) -> Blocked:
     kept = f" PostgreSQL {ctx.rollback_version} is needed until pgherd upgrade {ctx.name} --confirm."
     source = "the manifest" if check.changes == (EXTENSIONS,) else "the manifest or the operator's configuration"
     names = " ".join(pod.metadata.name for pod in pods.existing)
-    repeat = f", or repeat the check with kubectl delete pod -n {ctx.namespace} {names}" if names else ""
+    repeat = f", or repeat the image check with kubectl delete pod -n {ctx.namespace} {names}" if names else ""
     skip = f"{CHECK_OVERRIDE}={SKIP}-{check.record.digest}"
     anyway = f"kubectl annotate --overwrite postgresql -n {ctx.namespace} {ctx.name} {skip}"
     if check.record.is_untried:
@@ -223,13 +223,13 @@ def _obstacle_cure(ctx: Context, failed: str) -> str:
         return "remove that obstacle"
     users = ctx.config.users
     names = " and ".join(secret_name(ctx, user) for user in (users.super_username, users.replication_username))
-    return f"copy the passwords of this standby cluster's source into the Secrets {names}; the check then runs again"
+    return f"copy the passwords of this standby cluster's source into the Secrets {names}; the image check then repeats"
 
 
 def _write(observed: Observed, record: Record) -> Iterator[PatchObject]:
     if observed.resource is not None and observed.resource.metadata.annotations.get(CHECK_RESULT, "") != record.text:
         changes = {CHECK_RESULT: record.text or None}
-        yield annotate(observed.resource, changes, "the state of the check changed", f"note {CHECK_RESULT}")
+        yield annotate(observed.resource, changes, "the state of the image check changed", f"note {CHECK_RESULT}")
 
 
 def _hangs(pod: Pod, now: datetime) -> bool:

@@ -104,7 +104,7 @@ class Watch:
         except subprocess.TimeoutExpired:
             return Obstacle(Cause.ARCHIVE_UNREADABLE, f"no answer within {ARCHIVE_TIMEOUT:.0f} s")
         except subprocess.CalledProcessError as error:
-            return Obstacle(Cause.ARCHIVE_UNREADABLE, f"the check exited with status {error.returncode}")
+            return Obstacle(Cause.ARCHIVE_UNREADABLE, f"its reader exited with status {error.returncode}")
 
 
 def _suspended(reading: Reading) -> str:
