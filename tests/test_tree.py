@@ -10,7 +10,7 @@ import pytest
 
 ROOT = Path(__file__).parents[1]
 MOST_MODULES = 40
-CROWDED = {"pgherd_instance/patroni/features": 43}
+CROWDED = {"pgherd_instance/patroni/features": 41}
 """The folders that have more modules. These counts may only fall."""
 OTHER_FOLDERS = {"support", "system", "docs", "hack"}
 

@@ -28,22 +28,20 @@ from pgherd_instance.patroni.features import (
     lost_slots,
     member_settings,
     own_sessions,
-    planned_restart,
     reinitialize,
     replay_stop,
     reused_files,
     right_to_lead,
     right_to_write,
     scheduled_jobs,
-    short_sleeps,
     slowness,
     state_stamp,
     upgrade_pause,
     upgrades,
-    wakeups,
     wal_volume,
 )
 from pgherd_instance.patroni.fixes import bootstrap, interrupted_rewind, quorum_votes, wal_summaries
+from pgherd_instance.patroni.timing import planned_restart, short_sleeps, wakeups
 from pgherd_instance.system.patching import Original, wrap
 
 TAGS = (

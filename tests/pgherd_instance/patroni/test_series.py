@@ -57,7 +57,7 @@ def test_a_shared_method_names_all_its_patches(found: dict[str, dict[str, list[s
         "features/diverged_commits.py",
         "features/archive.py",
         "features/state_stamp.py",
-        "features/wakeups.py",
+        "timing/wakeups.py",
     ]
 
 

@@ -1,0 +1,1 @@
+"""Patches that shorten restarts and switchovers."""
