@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property, partial
@@ -25,7 +24,8 @@ from pgarchive.ownership.record import version_in, without_version
 from pgarchive.segment_index import SegmentIndex
 from pgarchive.sentinel import Backup
 from pgarchive.store import PATIENCE, Store, open_store
-from pgarchive.stored_backups import REQUESTS_AT_ONCE, read_sentinels
+from pgarchive.store.concurrency import both, each
+from pgarchive.stored_backups import read_sentinels
 from pgarchive.unrecorded import complete_history
 from pgarchive.wal import WalArchive
 
@@ -44,7 +44,7 @@ class Archive:
         """The archive's store, and then the one above a version's directory, which most programs never open."""
         return (self.store, self.open_parent()) if self.open_parent else (self.store,)
 
-    @property
+    @cached_property
     def wal(self) -> WalArchive:
         return WalArchive(self.store, self.codec)
 
@@ -75,8 +75,8 @@ def read_contents(archive: Archive, earlier: Contents | None = None) -> Contents
     ``earlier`` result, only the WAL from its newest backup on is listed again.
     """
     contents = list_contents(archive, earlier)
-    evidence = [(contents, switches.read_unrecorded(archive.store))]
-    return replace(contents, history=complete_history(switches.read(archive.stores), evidence))
+    recorded, absences = both(partial(switches.read, archive.stores), partial(switches.read_unrecorded, archive.store))
+    return replace(contents, history=complete_history(recorded, [(contents, absences)]))
 
 
 def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents:
@@ -85,7 +85,7 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
     size = segment_size_of(found)
     known = earlier if earlier and _is_continued(earlier, found) else Contents(())
     after = f"{WAL_DIRECTORY}/{BackupName.parse(known.backups[-1].name).start[:-1]}" if known.backups else ""
-    histories = set(filter(is_history, known.unreadable))
+    histories, empty = set(filter(is_history, known.unreadable)), set(known.empty)
     # Before the segments, because a tail is deleted once its segment is there.
     newest, broken = _list_tails(archive.wal, size)
 
@@ -97,7 +97,9 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
                 histories.add(plain)
             # This skips other files. Without a backup the segment size is unknown, and may be smaller than the default.
             with contextlib.suppress(ValueError):
-                yield Segment.parse(plain, size), stored.modified
+                segment = Segment.parse(plain, size)
+                (empty.discard if stored.size else empty.add)(segment)
+                yield segment, stored.modified
 
     index = SegmentIndex(segments())
     oldest = min((backup.timeline for backup in found), default=0)
@@ -107,7 +109,9 @@ def list_contents(archive: Archive, earlier: Contents | None = None) -> Contents
         with contextlib.suppress(ValueError):
             if Segment.parse(name, size) not in index:
                 unreadable[name] = problem
-    return Contents(found, index, timelines, size, archive.major, tails=newest, unreadable=unreadable)
+    return Contents(
+        found, index, timelines, size, archive.major, tails=newest, unreadable=unreadable, empty=frozenset(empty)
+    )
 
 
 def _read_timelines(wal: WalArchive, files: set[str], oldest: int) -> tuple[dict[int, Timeline], dict[str, str]]:
@@ -126,8 +130,7 @@ def _read_timelines(wal: WalArchive, files: set[str], oldest: int) -> tuple[dict
             return None
 
     needed = [name for name in numbers if numbers[name] >= oldest]
-    with ThreadPoolExecutor(REQUESTS_AT_ONCE) as threads:
-        fetched = dict(zip(needed, threads.map(read, needed), strict=True))
+    fetched = dict(zip(needed, each(read, needed), strict=True))
     for name, number in numbers.items():
         if timeline := fetched[name] if name in fetched else parents.get(number) or read(name):
             timelines[number] = timeline

@@ -15,6 +15,7 @@ from pgarchive.history import Generation, History, SwitchKind
 from pgarchive.locate import LATEST, locate
 from pgarchive.ownership.record import version_in, with_version, without_version
 from pgarchive.store import open_store
+from pgarchive.store.concurrency import each
 from pgarchive.survey import survey
 from pgarchive.unrecorded import complete_history
 
@@ -128,20 +129,28 @@ def read_catalog(places: Iterable[Variables], known: History | None = None) -> C
 
     A directory that is not accessible, or whose sentinels are all damaged, is left out: it may not be needed.
     """
+    archives = [(variables, open_archive(variables)) for variables in places]
     directories, evidence, problems = [], [], {}
-    for variables in places:
-        archive = open_archive(variables)
-        try:
-            contents = list_contents(archive)
-            if contents.damaged_sentinels and not contents.backups:
-                raise Damaged(contents.damaged_sentinels[0])
-            evidence.append((contents, switches.read_unrecorded(archive.store)))
-            directories.append(Directory(variables, archive, contents))
-        except (Damaged, Refused) as error:
-            logger.warning("cannot read the archive %s: %s", archive.store, error)
-            problems[archive.major] = error
+    for (variables, archive), listed in zip(archives, each(_list, (one for _, one in archives)), strict=True):
+        if isinstance(listed, ArchiveError):
+            logger.warning("cannot read the archive %s: %s", archive.store, listed)
+            problems[archive.major] = listed
+        else:
+            evidence.append(listed)
+            directories.append(Directory(variables, archive, listed[0]))
     stores = {str(store): store for directory in directories for store in directory.archive.stores}
     recorded = History.of((*switches.read(list(stores.values())).switches, *(known or History()).switches))
     history = complete_history(recorded, evidence)
     completed = tuple(replace(one, contents=replace(one.contents, history=history)) for one in directories)
     return Catalog(completed, history, problems)
+
+
+def _list(archive: Archive) -> tuple[Contents, set[str]] | Damaged | Refused:
+    """Return a directory's contents and the names of its absences, or why it is left out."""
+    try:
+        contents = list_contents(archive)
+        if contents.damaged_sentinels and not contents.backups:
+            return Damaged(contents.damaged_sentinels[0])
+        return contents, switches.read_unrecorded(archive.store)
+    except (Damaged, Refused) as error:
+        return error

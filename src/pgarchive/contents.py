@@ -103,6 +103,8 @@ class Contents:
     tails: Mapping[str, Tail] = field(default_factory=dict)
     unreadable: Mapping[str, str] = field(default_factory=dict)
     """The problem of each WAL file or sentinel that cannot be read, by the name of the file or the backup."""
+    empty: frozenset[Segment] = frozenset()
+    """The segments whose object has no bytes. A store refuses to read a range of such an object."""
     flaws: Mapping[str, str] = field(default_factory=dict)
     """The problem of each backup that cannot be restored."""
     doubts: Mapping[str, str] = field(default_factory=dict)

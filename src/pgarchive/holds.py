@@ -56,12 +56,12 @@ class Hold:
             return
         if chain[0].name == next((one.name for one in self._contents.backups if not one.permanent), ""):
             logger.warning(
-                "%s is the next backup to expire, and may be deleted during the restore. It cannot be held: %s. "
+                "%s is the next backup to expire, and may be deleted during the restore. It cannot be protected: %s. "
                 "To fix: allow writing to %s/, or raise the source's spec.backup.retain",
                 *(self._backup, problem, DIRECTORY),
             )
         else:
-            logger.info("restoring %s without a hold: %s", self._backup, problem)
+            logger.info("the retention is not told that %s is being restored: %s", self._backup, problem)
 
     def release(self, after: timedelta) -> None:
         self._request(after)

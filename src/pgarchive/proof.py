@@ -11,12 +11,14 @@ from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
+from itertools import compress
 from typing import Any
 
 from pgarchive.archive import Archive
 from pgarchive.errors import Damaged, Missing
 from pgarchive.names import BackupName
 from pgarchive.sentinel import Backup
+from pgarchive.store.concurrency import each
 
 DOCUMENT = "proof.json"
 NOT_TESTED = "not-tested.txt"
@@ -83,12 +85,14 @@ def write_not_tested(archive: Archive, backup: str, reason: str) -> None:
 
 def passed(archive: Archive, backups: Iterable[Backup]) -> Collection[str]:
     """Return the names of the backups whose last restore test passed. Raises Unavailable."""
-    names = set()
-    for backup in backups:
+
+    def has_passed(name: str) -> bool:
         with suppress(Damaged):
-            if (proof := read(archive, backup.name)) and not proof.problem:
-                names.add(backup.name)
-    return names
+            return bool((proof := read(archive, name)) and not proof.problem)
+        return False
+
+    names = [backup.name for backup in backups]
+    return set(compress(names, each(has_passed, names)))
 
 
 def write(archive: Archive, backup: str, proof: Proof) -> None:

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
 import logging
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from pgarchive import sentinel
@@ -16,10 +14,9 @@ from pgarchive.names import (
 )
 from pgarchive.sentinel import Backup
 from pgarchive.store import Store, StoredObject
+from pgarchive.store.concurrency import both, each
 
 logger = logging.getLogger(__name__)
-
-REQUESTS_AT_ONCE = 8
 
 
 def read_sentinels(store: Store) -> tuple[tuple[Backup, ...], dict[str, str]]:
@@ -29,18 +26,14 @@ def read_sentinels(store: Store) -> tuple[tuple[Backup, ...], dict[str, str]]:
         for stored in store.listing(BACKUP_DIRECTORY).objects
         if stored.name.endswith(SENTINEL_SUFFIX)
     }
-    with ThreadPoolExecutor(REQUESTS_AT_ONCE) as threads:
-        found = list(threads.map(partial(_backup, store), sentinels, sentinels.values()))
+    found = each(lambda name: _backup(store, name, sentinels[name]), sentinels)
     sound = sorted((one for one in found if isinstance(one, Backup)), key=lambda one: (one.finished, one.finish_lsn))
     return tuple(sound), {name: one for name, one in zip(sentinels, found, strict=True) if isinstance(one, str)}
 
 
 def _backup(store: Store, name: str, stored: StoredObject) -> Backup | str | None:
-    metadata = None
     try:
-        document = b"".join(store.read(stored.name))
-        with contextlib.suppress(Missing):
-            metadata = b"".join(store.read(f"{BackupName.parse(name).directory}/metadata.json"))
+        document, metadata = both(lambda: b"".join(store.read(stored.name)), partial(_metadata, store, name))
         return sentinel.parse(name, document, metadata, stored.modified)
     except Missing:
         # Deleted since it was listed.
@@ -48,3 +41,10 @@ def _backup(store: Store, name: str, stored: StoredObject) -> Backup | str | Non
     except ValueError as error:
         logger.warning("ignoring %s: %s", stored.name, error)
         return f"{stored.name}: {error}"
+
+
+def _metadata(store: Store, name: str) -> bytes | None:
+    try:
+        return b"".join(store.read(f"{BackupName.parse(name).directory}/metadata.json"))
+    except Missing:
+        return None

@@ -9,7 +9,6 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cache, partial
@@ -21,10 +20,10 @@ from pgarchive.codec.encryption import HEAD
 from pgarchive.contents import Contents, ProofAttempt, Run
 from pgarchive.errors import ArchiveError, Damaged, Frozen, Missing, Refused
 from pgarchive.listed_parts import SHOWN, ListedParts
-from pgarchive.names import WAL_DIRECTORY, BackupName, Segment, Timeline
+from pgarchive.names import BackupName, Segment, Timeline
 from pgarchive.sentinel import Backup
 from pgarchive.store import StoredObject
-from pgarchive.stored_backups import REQUESTS_AT_ONCE
+from pgarchive.store.concurrency import both, each
 from pgarchive.wal_reader import UnreadableWal, WalReader
 from pgarchive.wal_records import Kind
 
@@ -49,9 +48,9 @@ def survey(archive: Archive, contents: Contents, timeline: int | None = None) ->
     """Return the contents with their flaws and their true ends, along one timeline or all. Raises Unavailable."""
     contents = survey_backups(archive, contents)
     stretches = [stretch for along in _timelines(contents, timeline) for stretch in _stretches(contents, along)]
-    with ThreadPoolExecutor(REQUESTS_AT_ONCE, "survey") as threads:
-        found = threads.map(lambda stretch: _first_unreadable(archive, contents, *stretch), stretches)
-        errors = dict(filter(None, found))
+    problem, size = cache(partial(_problem_of, archive, contents)), contents.segment_size
+    each(problem, {along.segment(number, size) for along, numbers in stretches for number in _samples(numbers)})
+    errors = dict(filter(None, each(lambda stretch: _first_unreadable(problem, size, *stretch), stretches)))
     unreadable = {**contents.unreadable, **{name: str(error) for name, error in errors.items()}}
     denied = contents.denied | _denied(errors.values())
     return with_ends(archive, replace(contents, unreadable=unreadable, denied=denied), timeline)
@@ -59,9 +58,7 @@ def survey(archive: Archive, contents: Contents, timeline: int | None = None) ->
 
 def survey_backups(archive: Archive, contents: Contents) -> Contents:
     """Like :func:`survey`, without the WAL."""
-    with ThreadPoolExecutor(REQUESTS_AT_ONCE, "survey") as threads:
-        states = threads.map(partial(_examine, archive), contents.backups)
-        found = dict(zip(contents.by_name, states, strict=True))
+    found = dict(zip(contents.by_name, each(partial(_examine, archive), contents.backups), strict=True))
     flaws = {name: str(one.flaw) for name, one in found.items() if one.flaw}
     for backup in contents.backups:
         for name in (backup.name, backup.parent.name) if backup.parent else ():
@@ -92,9 +89,12 @@ def _examine(archive: Archive, backup: Backup) -> _BackupState:
         is_ours = bool(backup.key) or "backup_manifest" in objects
         _require_parts(archive, backup, parts, is_ours=is_ours)
         small = min(parts, key=lambda part: ("/backup_label." not in part.name, part.size))
-        key = _key_of(archive, small, backup.key)
-        # The rules that move objects to another storage class leave small ones alone.
-        deque(archive.store.read(max(parts, key=lambda part: part.size).name, 0, 1), maxlen=0)
+        large = max(parts, key=lambda part: part.size)
+        key, _ = both(
+            lambda: _key_of(archive, small.name, archive.store.read(small.name, 0, min(HEAD, small.size)), backup.key),
+            # The rules that move objects to another storage class leave small ones alone.
+            lambda: list(archive.store.read(large.name, 0, min(1, large.size))),
+        )
     except (Damaged, Missing, Refused) as error:
         return _BackupState(flaw=error)
     passed, doubt = _read_proof(archive, backup) if proof.DOCUMENT in objects else (False, "")
@@ -147,13 +147,13 @@ def _read_proof(archive: Archive, backup: Backup) -> tuple[bool, str]:
     return result is not None, ""
 
 
-def _key_of(archive: Archive, stored: StoredObject, recorded: str = "") -> str:
-    """Return the fingerprint of the key that reads an object. Raises Damaged, Missing, Unavailable."""
-    head = b"".join(archive.store.read(stored.name, 0, min(HEAD, stored.size)))
-    key = archive.codec.key_of(stored.name, head, recorded)
-    if stored.size <= HEAD and not archive.codec.is_write_only:
+def _key_of(archive: Archive, name: str, beginning: Iterable[bytes], recorded: str = "") -> str:
+    """Return the fingerprint of the key that reads an object, from its first bytes. Raises Damaged, Unavailable."""
+    head = b"".join(beginning)
+    key = archive.codec.key_of(name, head, recorded)
+    if len(head) < HEAD and not archive.codec.is_write_only:
         # This also tries the pass phrase of an OpenPGP key.
-        deque(archive.codec.decode(stored.name, [head]), maxlen=0)
+        deque(archive.codec.decode(name, [head]), maxlen=0)
     return key
 
 
@@ -182,32 +182,34 @@ def _stretches(contents: Contents, timeline: Timeline) -> Iterator[tuple[Timelin
 
 
 def _first_unreadable(
-    archive: Archive, contents: Contents, timeline: Timeline, numbers: range
+    problem: Callable[[Segment], ArchiveError | None], size: int, timeline: Timeline, numbers: range
 ) -> tuple[str, ArchiveError] | None:
     """Return the name and the problem of the first segment that no key reads. Recovery cannot get to later ones."""
-    segment = partial(timeline.segment, size=contents.segment_size)
-    problem = cache(lambda number: _problem_of(archive, segment(number)))
-    number = first_failing(numbers, lambda number: bool(problem(number)))
-    return (str(segment(number)), error) if number is not None and (error := problem(number)) else None
+    segment = partial(timeline.segment, size=size)
+    number = first_failing(numbers, lambda number: bool(problem(segment(number))))
+    return (str(segment(number)), error) if number is not None and (error := problem(segment(number))) else None
+
+
+def _samples(numbers: range) -> list[int]:
+    return sorted({numbers[(len(numbers) - 1) * step // (SAMPLES - 1)] for step in range(SAMPLES)})
 
 
 def first_failing(numbers: range, fails: Callable[[int], bool]) -> int | None:
     """Try evenly spaced samples, including both ends, and return where the first failure among them begins. Pure."""
     passed = 0
-    for sample in sorted({(len(numbers) - 1) * step // (SAMPLES - 1) for step in range(SAMPLES)}):
+    for sample in map(numbers.index, _samples(numbers)):
         if fails(numbers[sample]):
             return numbers[bisect_left(numbers, True, passed, sample, key=fails)]
         passed = sample + 1
     return None
 
 
-def _problem_of(archive: Archive, segment: Segment) -> ArchiveError | None:
+def _problem_of(archive: Archive, contents: Contents, segment: Segment) -> ArchiveError | None:
     try:
-        stored = next(filter(None, map(archive.store.stat, archive.codec.names(f"{WAL_DIRECTORY}/{segment}"))), None)
-        if stored is None:
-            return Missing(f"the archive lacks the WAL file {segment}")
-        _key_of(archive, stored)
-    except (Damaged, Missing, Refused) as error:
+        _key_of(archive, *archive.wal.stored(str(segment), None if segment in contents.empty else HEAD))
+    except Missing:
+        return Missing(f"the archive lacks the WAL file {segment}")
+    except (Damaged, Refused) as error:
         return error
     return None
 

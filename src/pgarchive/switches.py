@@ -14,16 +14,19 @@ import json
 import logging
 from collections.abc import Iterable, Sequence
 from datetime import UTC
+from functools import partial
 
 from pgarchive import unrecorded
 from pgarchive.errors import AlreadyStored, Missing, Refused
 from pgarchive.history import History, Switch
 from pgarchive.ownership.guard import require_owner
 from pgarchive.store import Store
+from pgarchive.store.concurrency import each
 
 logger = logging.getLogger(__name__)
 
 DIRECTORY = "switches"
+UNREADABLE = "cannot read the record of upgrades, restores and rollbacks: %s"
 
 
 def upload(stores: Sequence[Store], history: History) -> None:
@@ -35,30 +38,47 @@ def upload(stores: Sequence[Store], history: History) -> None:
     :raises NotOwner: the archive is another cluster's.
     """
     require_owner(stores[0])
-    for store in stores if history.switches else ():
-        try:
-            stored = _names(store, DIRECTORY)
-            for switch in history.switches:
-                if _name(switch) not in stored:
-                    _create(store, f"{DIRECTORY}/{_name(switch)}", json.dumps(switch.document))
-        except Refused as error:
-            fix = f"To fix: allow listing, reading and writing {store}/{DIRECTORY}/"
-            logger.warning("cannot record upgrades, restores and rollbacks: %s. %s", error, fix)
+    if history.switches:
+        each(partial(_upload, history), stores)
+
+
+def _upload(history: History, store: Store) -> None:
+    try:
+        stored = _names(store, DIRECTORY)
+        for switch in history.switches:
+            if _name(switch) not in stored:
+                _create(store, f"{DIRECTORY}/{_name(switch)}", json.dumps(switch.document))
+    except Refused as error:
+        fix = f"To fix: allow listing, reading and writing {store}/{DIRECTORY}/"
+        logger.warning("cannot record upgrades, restores and rollbacks: %s. %s", error, fix)
 
 
 def read(stores: Sequence[Store]) -> History:
     """Return the recorded switches. Those that cannot be read are logged. Raises Unavailable."""
-    found: dict[str, Switch] = {}
+    holders: dict[str, list[Store]] = {}
+    for store, names in zip(stores, each(_listed, stores), strict=True):
+        for name in names:
+            holders.setdefault(name, []).append(store)
+    return History.of(filter(None, each(lambda name: _read_one(name, holders[name]), holders)))
+
+
+def _listed(store: Store) -> set[str]:
+    try:
+        return _names(store, DIRECTORY)
+    except Refused as error:
+        logger.warning(UNREADABLE, error)
+        return set()
+
+
+def _read_one(name: str, stores: Sequence[Store]) -> Switch | None:
     for store in stores:
         try:
-            for name in _names(store, DIRECTORY) - found.keys():
-                try:
-                    found[name] = Switch.parse(json.loads(b"".join(store.read(f"{DIRECTORY}/{name}"))))
-                except (Missing, ValueError) as error:
-                    logger.warning("ignoring %s/%s in %s: %s", DIRECTORY, name, store, error)
+            return Switch.parse(json.loads(b"".join(store.read(f"{DIRECTORY}/{name}"))))
+        except (Missing, ValueError) as error:
+            logger.warning("ignoring %s/%s in %s: %s", DIRECTORY, name, store, error)
         except Refused as error:
-            logger.warning("cannot read the record of upgrades, restores and rollbacks: %s", error)
-    return History.of(found.values())
+            logger.warning(UNREADABLE, error)
+    return None
 
 
 def upload_unrecorded(store: Store, names: Iterable[str]) -> None:

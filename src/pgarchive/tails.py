@@ -19,9 +19,9 @@ from itertools import takewhile
 from pgarchive.codec.codec import Codec, split_name
 from pgarchive.errors import Damaged, Missing, Refused
 from pgarchive.store import Store
+from pgarchive.store.concurrency import REQUESTS_AT_ONCE
 
 DIRECTORY = "wal_tails"
-REQUESTS_AT_ONCE = 8
 _NAME = re.compile(rf"{DIRECTORY}/([0-9A-F]{{24}})_(\d+)_(\d+)_([0-9A-F]{{8}})_([0-9A-F]{{8}})")
 _SEGMENT_SIZE = slice(32, 36)
 """Where the first page of a segment states its size."""

@@ -6,6 +6,8 @@ Invariants:
 * An archived file is never replaced. Pushing the same WAL succeeds, as after a crash. Different WAL raises
   ForeignContent, because two clusters write to one location. For partial segments, the first upload wins.
 * ``fetch`` creates its target atomically.
+* A file can have the suffix of any compression. It counts as missing only if the store has it with none of them. The
+  exception is ``is_guess``, for a caller that draws no conclusion from a miss.
 """
 
 from __future__ import annotations
@@ -15,16 +17,16 @@ import logging
 import os
 import threading
 from collections.abc import Iterable, Iterator, Mapping
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Future
 from dataclasses import replace
 from datetime import datetime
-from itertools import chain, compress, groupby, takewhile
+from itertools import groupby, takewhile
 from pathlib import Path
 from typing import BinaryIO
 
 from pgarchive import tails
 from pgarchive.codec.codec import Codec, codec_of, split_name
-from pgarchive.errors import AlreadyStored, ArchiveError, Damaged, ForeignContent, Frozen, Missing, Refused, Unavailable
+from pgarchive.errors import AlreadyStored, ArchiveError, Damaged, ForeignContent, Missing, Refused, Unavailable
 from pgarchive.names import (
     BACKUP_DIRECTORY,
     SENTINEL_SUFFIX,
@@ -37,7 +39,7 @@ from pgarchive.names import (
     is_wal_file,
 )
 from pgarchive.ownership.guard import GuardedStore, OwnershipGuard, open_guarded
-from pgarchive.store import CHUNK, SHORT_PATIENCE, Store
+from pgarchive.store import CHUNK, SHORT_PATIENCE, Store, StoredObject
 from pgarchive.wal_records import LONG_HEADER, PAGE, is_written, system_identifier
 
 logger = logging.getLogger(__name__)
@@ -51,6 +53,7 @@ class WalArchive:
 
     def __init__(self, store: Store, codec: Codec) -> None:
         self._store, self._codec = store, codec
+        self._last_suffix = codec.suffix
 
     def __str__(self) -> str:
         return str(self._store)
@@ -162,14 +165,14 @@ class WalArchive:
         if complete:
             self._store.delete([piece.name for piece in pieces if piece.segment in complete])
 
-    def fetch(self, name: str, target: Path, *, or_tail: bool = False) -> None:
+    def fetch(self, name: str, target: Path, *, or_tail: bool = False, is_guess: bool = False) -> None:
         """Put an archived file in place of ``target``. The arguments are those of :meth:`read`.
 
         :raises Missing: the archive answered that it has no such file.
         :raises Unavailable: whether there is one is unknown.
         :raises Damaged: it cannot be read to its end; ``target`` is untouched.
         """
-        content = self.read(name, or_tail=or_tail)
+        content = self.read(name, or_tail=or_tail, is_guess=is_guess)
         unfinished = target.with_name(f"{target.name}.{os.getpid()}.{threading.get_ident()}.part")
         try:
             with unfinished.open("wb", buffering=0) as file:
@@ -182,8 +185,11 @@ class WalArchive:
             with contextlib.suppress(FileNotFoundError):
                 unfinished.unlink()
 
-    def read(self, name: str, *, or_tail: bool = False) -> Iterable[bytes | bytearray]:
-        """Return a file's content. With ``or_tail``, a tail stands in for a segment that is not complete."""
+    def read(self, name: str, *, or_tail: bool = False, is_guess: bool = False) -> Iterable[bytes | bytearray]:
+        """Return a file's content. With ``or_tail``, a tail stands in for a segment that is not complete.
+
+        ``is_guess`` tries only the suffix of the file that was read last.
+        """
         if or_tail and is_segment(name):
             with contextlib.suppress(Missing):
                 return self.read(name)
@@ -195,6 +201,9 @@ class WalArchive:
             return self.read(name) if self.has(name) else [tail]
         # A history file outlives all backups, so it may be from before the first key.
         codec = self._codec.accepting_plain if is_history(name) else self._codec
+        if is_guess:
+            guessed = f"{WAL_DIRECTORY}/{name}{self._last_suffix}"
+            return codec.decode(guessed, self._store.read(guessed))
         return codec.decode(*self.stored(name))
 
     def has(self, name: str) -> bool:
@@ -203,17 +212,12 @@ class WalArchive:
 
     def archived_at(self, name: str) -> datetime | None:
         """Return the store's time of this file, or None if it is not archived. Raises Unavailable."""
-        likely, *others = self._codec.names(f"{WAL_DIRECTORY}/{name}")
-        found = filter(None, map(self._store.stat, chain([likely], filter(self._exists, others))))
-        return next((stored.modified for stored in found), None)
+        stored = self.find(name)
+        return stored.modified if stored else None
 
-    def _exists(self, name: str) -> bool:
-        """For a name that is probably missing. A read finds that out with one request, and ``stat`` with two."""
-        try:
-            next(self._store.read(name), None)
-        except (Missing, Frozen) as error:
-            return isinstance(error, Frozen)
-        return True
+    def find(self, name: str) -> StoredObject | None:
+        """Return the object that holds this file, whatever its compression, or None. Raises Unavailable."""
+        return self._store.find(self._codec.names(f"{WAL_DIRECTORY}/{name}"), is_expected=True)
 
     def has_wal(self, timeline: int) -> bool:
         """True if the archive has a segment or a tail of this timeline. Raises Unavailable."""
@@ -292,19 +296,18 @@ class WalArchive:
         for stored in self._store.tree(WAL_DIRECTORY, f"{WAL_DIRECTORY}/{after}" if after else ""):
             yield split_name(stored.name.removeprefix(f"{WAL_DIRECTORY}/"))[0]
 
-    def stored(self, name: str) -> tuple[str, Iterator[bytes]]:
-        """Return the object that holds this file, whatever its compression, and its stored bytes.
-
-        The unlikely names are tried at once, because a promotion waits for several files that do not exist.
-        """
-        likely, *others = self._codec.names(f"{WAL_DIRECTORY}/{name}")
-        with contextlib.suppress(Missing):
-            return likely, self._store.read(likely)
-        with ThreadPoolExecutor(len(others), "find") as threads:
-            found = next(compress(others, threads.map(self._exists, others)), None)
-        if found:
-            return found, self._store.read(found)
-        raise Missing(f"{name} is not in {self}")
+    def stored(self, name: str, length: int | None = None) -> tuple[str, Iterator[bytes]]:
+        """Return the name of this file's object, and its stored bytes up to ``length``. Raises Missing, Unavailable."""
+        plain = f"{WAL_DIRECTORY}/{name}"
+        holder, *_ = names = self._codec.names(plain)
+        try:
+            content = self._store.read(holder, 0, length)
+        except Missing:
+            if (found := self._store.find(names)) is None:
+                raise Missing(f"{name} is not in {self}") from None
+            holder, content = found.name, self._store.read(found.name, 0, length)
+        self._last_suffix = holder.removeprefix(plain)
+        return holder, content
 
 
 def open_archive(variables: Mapping[str, str]) -> WalArchive:

@@ -59,6 +59,21 @@ def test_only_one_of_many_concurrent_creates_succeeds(store: Store) -> None:
     assert [str(winner).encode() for winner in winners] == [content(store, "contested")]
 
 
+@pytest.mark.parametrize("is_expected", [False, True])
+def test_the_first_existing_name_is_found(store: Store, is_expected: bool) -> None:
+    def find() -> str | None:
+        found = store.find(["wal/05.lz4", "wal/05.zst", "wal/05.br", "wal/05"], is_expected=is_expected)
+        return found and found.name
+
+    assert find() is None
+    for neighbour in ("04.zst", "05.0028.backup.lz4", "05.partial.lz4", "06"):
+        store.write(f"wal/{neighbour}", [b"x"])
+    assert find() is None
+    for name in ("wal/05", "wal/05.br", "wal/05.zst", "wal/05.lz4"):
+        store.write(name, [b"x"])
+        assert find() == name
+
+
 def test_a_missing_object(store: Store) -> None:
     with pytest.raises(Missing):
         store.read("nothing")

@@ -36,15 +36,17 @@ class _Recovery:
 
 
 @contextlib.contextmanager
-def fetching(variables: Mapping[str, str], data: Path, archive: WalArchive | None = None) -> Iterator[str]:
+def fetching(
+    variables: Mapping[str, str], data: Path, archive: WalArchive | None = None, last: int | None = None
+) -> Iterator[str]:
     """Yield a ``restore_command`` for the server on ``data``. Raises ConfigurationError.
 
     The server should have the variables too. The command uses them if this process does not answer.
-    ``archive`` is read instead of the one that they configure.
+    ``archive`` is read instead of the one that they configure. ``last`` is that of ``Loader``.
 
     If the block fails after a file could not be fetched, it raises that Damaged or Unavailable instead.
     """
-    loader = Loader(archive or open_archive(variables), data / "pg_wal" / "ahead", threads_of(variables))
+    loader = Loader(archive or open_archive(variables), data / "pg_wal" / "ahead", threads_of(variables), last)
     recovery = _Recovery(loader)
     with (
         contextlib.closing(loader),

@@ -40,6 +40,6 @@ class TailCleaner:
         try:
             self._archive.delete_superseded_tails(since)
         except ArchiveError as error:
-            logger.warning("superseded tails stay until their WAL expires: %s", error)
+            logger.warning("uploads of unfinished WAL files that are now complete stay until they expire: %s", error)
             if isinstance(error, Refused):
                 self._paused_until = time.monotonic() + AFTER_REFUSAL

@@ -191,13 +191,14 @@ def show(options: argparse.Namespace, variables: Mapping[str, str]) -> int:
     return 0
 
 
-def described(archive: Archive) -> list[Mapping[str, Any]]:
-    """Describe all base backups and their restore tests, oldest first."""
+def described(archive: Archive, stored: Sequence[Backup] = ()) -> list[Mapping[str, Any]]:
+    """Describe all base backups and their restore tests, oldest first. ``stored`` saves listing them again."""
     from pgarchive import proof
     from pgarchive.archive import backups
+    from pgarchive.store.concurrency import each
 
-    stored = backups(archive)
-    proofs = [proof.read(archive, backup.name) for backup in stored]
+    stored = stored or backups(archive)
+    proofs = each(lambda backup: proof.read(archive, backup.name), stored)
     entries = [
         {**describe(backup), "proof": found and found.document} for backup, found in zip(stored, proofs, strict=True)
     ]

@@ -140,7 +140,9 @@ def delete_backups(options: argparse.Namespace, variables: Mapping[str, str]) ->
         delete_unheld(archive, contents, deletion, confirm=options.confirm)
         return 0
     if "FORCE" not in options.words and removal.unheld(archive, contents, deletion) != deletion:
-        raise ConfigurationError("the archive", "is held by a restore", "delete everything FORCE deletes it anyway")
+        raise ConfigurationError(
+            "the archive", "is being read by a restore", "delete everything FORCE deletes it anyway"
+        )
     show_deletion(deletion, done=options.confirm)
     if options.confirm:
         removal.remove(archive, contents, deletion, now=LATEST)

@@ -55,7 +55,7 @@ def require_unused(root: Store, versions: Sequence[Store], cluster: record.Clust
     if until := max(filter(None, (holds.held_until(store, now) for store in versions)), default=None):
         raise InUse(
             f"a restore, a clone or a standby cluster may be reading {root}. "
-            f"To fix: try again after {until:%Y-%m-%d %H:%M:%S} UTC, when its hold ends"
+            f"To fix: try again after {until:%Y-%m-%d %H:%M:%S} UTC, when it no longer counts as reading"
         )
 
 

@@ -33,6 +33,8 @@ def remove(archive: Archive, contents: Contents, deletion: Deletion, now: dateti
     refusal = None
     selected = deletion
     holds.delete_expired(archive.store, now or datetime.now(UTC))
+    if deletion == Deletion():
+        return deletion
     deletion = unheld(archive, contents, deletion, now)
     for name in selected.backups:
         try:
@@ -93,12 +95,16 @@ def _wal_objects(archive: Archive, contents: Contents, deletion: Deletion) -> It
 
 def remove_garbage(archive: Archive, contents: Contents) -> None:
     """Delete the remains of unfinished backups. Raises Unavailable."""
-    newest = {}
-    for directory in archive.store.listing(BACKUP_DIRECTORY).directories:
-        if times := [stored.modified for stored in archive.store.tree(directory)]:
-            newest[directory.removeprefix(f"{BACKUP_DIRECTORY}/")] = max(times)
     # A backup whose sentinel is damaged or lost may still be repaired.
     parents = {backup.parent.name for backup in contents.backups if backup.parent}
-    for name in garbage(newest, {*contents.by_name, *contents.unreadable, *parents}):
+    known = {*contents.by_name, *contents.unreadable, *parents}
+    names = [one.removeprefix(f"{BACKUP_DIRECTORY}/") for one in archive.store.listing(BACKUP_DIRECTORY).directories]
+    if known.issuperset(names):
+        return
+    newest = {}
+    for name in names:
+        if times := [stored.modified for stored in archive.store.tree(f"{BACKUP_DIRECTORY}/{name}")]:
+            newest[name] = max(times)
+    for name in garbage(newest, known):
         archive.store.delete([stored.name for stored in archive.store.tree(f"{BACKUP_DIRECTORY}/{name}")])
         logger.info("deleted the unfinished %s", name)

@@ -10,6 +10,7 @@ import logging
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
+from itertools import product
 from pathlib import Path
 
 from pgarchive import switches, unrecorded, writers
@@ -20,6 +21,7 @@ from pgarchive.names import WAL_DIRECTORY, Timeline, history_file
 from pgarchive.ownership import description, heartbeat, record
 from pgarchive.ownership.guard import require_owner
 from pgarchive.store import Store, StoredObject
+from pgarchive.store.concurrency import each
 
 logger = logging.getLogger(__name__)
 
@@ -30,19 +32,18 @@ AGE = timedelta(hours=12)
 def renew_records(archive: Archive) -> None:
     """Renew the owner's record and the switches, and delete old heartbeats. Raises Unavailable, NotOwner."""
     require_owner(archive.store, fresh=True)
-    for store in archive.stores:
-        for directory in (record.DIRECTORY, record.SHARERS, switches.DIRECTORY, unrecorded.ABSENCES, writers.DIRECTORY):
-            with _if_allowed():
-                _renew_directory(store, directory)
+    directories = (record.DIRECTORY, record.SHARERS, switches.DIRECTORY, unrecorded.ABSENCES, writers.DIRECTORY)
+    each(lambda place: _renew_directory(*place), product(archive.stores, directories))
     with _if_allowed():
         heartbeat.delete_older(archive.stores[-1])
 
 
 def _renew_directory(store: Store, directory: str) -> None:
-    for stored in filter(_is_old, store.listing(directory).objects):
-        if directory != record.DIRECTORY or stored.name in (record.RECORD, description.OBJECT):
-            with suppress(Missing):
-                store.write(stored.name, list(store.read(stored.name)))
+    with _if_allowed():
+        for stored in filter(_is_old, store.listing(directory).objects):
+            if directory != record.DIRECTORY or stored.name in (record.RECORD, description.OBJECT):
+                with suppress(Missing):
+                    store.write(stored.name, list(store.read(stored.name)))
 
 
 def renew_histories(archive: Archive, contents: Contents, wal: Path, own: Timeline) -> bool:
@@ -52,7 +53,7 @@ def renew_histories(archive: Archive, contents: Contents, wal: Path, own: Timeli
     unreadable. Returns True in that case, because ``contents`` is then outdated.
     """
     for number in contents.timelines:
-        if _is_old(_stored(archive, number)):
+        if _is_old(archive.wal.find(history_file(number))):
             with _if_allowed(), suppress(Missing, Damaged):
                 _write(archive, number, b"".join(archive.wal.read(history_file(number))))
     # A clone also has the files of its source's timelines, which do not belong in this archive.
@@ -63,11 +64,6 @@ def renew_histories(archive: Archive, contents: Contents, wal: Path, own: Timeli
         with _if_allowed():
             _write(archive, number, (wal / history_file(number)).read_bytes())
     return bool(lost)
-
-
-def _stored(archive: Archive, timeline: int) -> StoredObject | None:
-    names = archive.codec.names(f"{WAL_DIRECTORY}/{history_file(timeline)}")
-    return next(filter(None, map(archive.store.stat, names)), None)
 
 
 def _write(archive: Archive, timeline: int, history: bytes) -> None:

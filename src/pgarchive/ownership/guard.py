@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property, partial
 from pathlib import Path
 
@@ -170,14 +170,18 @@ class GuardedStore:
         self._store.create(name, content)
 
     def delete(self, names: Iterable[str]) -> None:
-        self.guard.require(fresh=True)
-        self._store.delete(names)
+        if names := list(names):
+            self.guard.require(fresh=True)
+            self._store.delete(names)
 
     def read(self, name: str, start: int = 0, length: int | None = None) -> Iterator[bytes]:
         return self._store.read(name, start, length)
 
     def stat(self, name: str) -> StoredObject | None:
         return self._store.stat(name)
+
+    def find(self, names: Sequence[str], *, is_expected: bool = False) -> StoredObject | None:
+        return self._store.find(names, is_expected=is_expected)
 
     def listing(self, name: str) -> Listing:
         return self._store.listing(name)

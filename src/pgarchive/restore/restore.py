@@ -35,6 +35,7 @@ from pgarchive.restore import restored_parts
 from pgarchive.restore.restored_parts import MARK as MARK
 from pgarchive.sentinel import Backup, Content
 from pgarchive.store import StoredObject
+from pgarchive.store.concurrency import both
 from pgarchive.system.durability import sync, sync_tree
 from pgarchive.system.memory import CONTAINER, Budget, Memory
 from pgarchive.system.numbers import number
@@ -142,8 +143,9 @@ def restore(archive: Archive, chain: Sequence[Backup], data: Path, options: Opti
     listed, stored = [], []
     for backup in chain:
         with _blaming(backup):
-            listed.append(ListedParts(archive, backup))
-            stored.append(_parts(archive, backup, listed[-1]))
+            own, parts = _parts(archive, backup)
+        listed.append(own)
+        stored.append(parts)
     left = [[part for part in parts if part.name not in finished] for parts in stored]
     title = f"restoring {newest.name}" + (f" after {len(finished)} finished parts" if finished else "")
     unpacking = _Unpacking(data, Progress(title, sum(part.size for parts in left for part in parts)), options)
@@ -168,13 +170,14 @@ def _blaming(backup: Backup) -> Iterator[None]:
         raise DamagedBackup(backup.name, str(error)) from None
 
 
-def _parts(archive: Archive, backup: Backup, listed: ListedParts) -> Sequence[StoredObject]:
-    stored = archive.store.listing(f"{BackupName.parse(backup.name).directory}/tar_partitions").objects
+def _parts(archive: Archive, backup: Backup) -> tuple[ListedParts, Sequence[StoredObject]]:
+    directory = f"{BackupName.parse(backup.name).directory}/tar_partitions"
+    listed, stored = both(lambda: ListedParts(archive, backup), lambda: archive.store.listing(directory).objects)
     if not stored:
         raise Damaged(f"{backup.name} has no files in the archive")
     if missing := listed.missing(stored):
         raise Damaged(f"{backup.name} lacks {', '.join(missing[:SHOWN])} in the archive")
-    return stored
+    return listed, stored
 
 
 def _write_manifest(archive: Archive, backup: Backup, data: Path) -> None:

@@ -11,7 +11,7 @@ import errno
 import os
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -88,6 +88,9 @@ class DirectoryStore:
             except FileNotFoundError:
                 self._require_root()
                 return None
+
+    def find(self, names: Sequence[str], *, is_expected: bool = False) -> StoredObject | None:
+        return next(filter(None, map(self.stat, names)), None)
 
     def listing(self, name: str) -> Listing:
         files, directories = self._children(name)

@@ -12,7 +12,7 @@ are relative to the archive's root, without leading or trailing slashes.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Protocol
@@ -74,6 +74,13 @@ class Store(Protocol):
 
     def stat(self, name: str) -> StoredObject | None:
         """Size and time of an object, None when there is none. Raises Unavailable."""
+
+    def find(self, names: Sequence[str], *, is_expected: bool = False) -> StoredObject | None:
+        """Return the first of these objects that exists, or None. Raises Unavailable.
+
+        The names are in one directory without subdirectories, and differ only in their suffix. A remote store lists
+        them with one request. That is billed like twelve reads, so it first asks for a first name that ``is_expected``.
+        """
 
     def listing(self, name: str) -> Listing:
         """List a directory's direct children by name. A missing directory is empty. Raises Unavailable."""

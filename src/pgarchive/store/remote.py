@@ -16,7 +16,7 @@ import io
 import itertools
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any, TypeVar
@@ -24,9 +24,10 @@ from typing import Any, TypeVar
 import obstore
 from obstore.exceptions import BaseError
 
-from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Unavailable
+from pgarchive.errors import AlreadyStored, ArchiveError, Missing, Refused, Unavailable
 from pgarchive.location import Location
 from pgarchive.store.clients import Clients
+from pgarchive.store.concurrency import each
 from pgarchive.store.errors import NotSupported, Transient, UploadGone, WrongRegion, meaning
 from pgarchive.store.interface import CHUNK, PATIENCE, PROBE, Listing, StoredObject
 from pgarchive.store.retry import Backoff
@@ -237,6 +238,23 @@ class RemoteStore:
             return self._with_retries(ask)
         except Missing:
             return None
+
+    def find(self, names: Sequence[str], *, is_expected: bool = False) -> StoredObject | None:
+        def ask() -> StoredObject | None:
+            # Unlike stat, this need not tell a missing object from a missing store. The listing does that.
+            with self._errors(names[0]), contextlib.suppress(FileNotFoundError):
+                return _stored(obstore.head(self._clients.read, names[0]))
+            return None
+
+        if is_expected and (stored := self._with_retries(ask)):
+            return stored
+        first, last = min(names), max(names)
+        try:
+            listing = itertools.takewhile(lambda one: one.name <= last, self.tree(first.rpartition("/")[0], first[:-1]))
+            listed = {stored.name: stored for stored in listing if stored.name in names}
+        except Refused:
+            return next(filter(None, each(self.stat, names)), None)
+        return next(filter(None, map(listed.get, names)), None)
 
     def listing(self, name: str) -> Listing:
         def ask() -> Any:

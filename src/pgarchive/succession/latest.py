@@ -108,6 +108,9 @@ class Continued:
     def stat(self, name: str) -> StoredObject | None:
         return self._holder(name).stat(name)
 
+    def find(self, names: Sequence[str], *, is_expected: bool = False) -> StoredObject | None:
+        return self._holder(names[0]).find(names, is_expected=is_expected)
+
     def listing(self, name: str) -> Listing:
         listings = [(store, store.listing(name)) for store in (self._earlier, self._later)]
         return Listing(

@@ -14,7 +14,7 @@ from pgarchive import holds, recovery, writers
 from pgarchive.archiver.recovery import fetching
 from pgarchive.catalog import Found
 from pgarchive.choose import Choice, Target
-from pgarchive.names import Timeline
+from pgarchive.names import Segment, Timeline
 from pgarchive.restore import fallback, restore
 from pgarchive.succession.latest import Continued
 from pgherd_instance.postgres import older_server, postmaster, replay_check
@@ -77,6 +77,15 @@ def _is_on(timeline: Timeline, state: Mapping[str, str]) -> bool:
     return not reached or timeline.includes(reached, parse_lsn(state["Minimum recovery ending location"]))
 
 
+def _last_segment(found: Found) -> int | None:
+    """Return the number of the last complete segment that the plan needs."""
+    contents, choice = found.directory.contents, found.choice
+    if choice.last_needed:
+        return Segment.parse(choice.last_needed, contents.segment_size).number
+    run = contents.run_of(choice.chain[-1], contents.runs(choice.timeline))
+    return run.last.number if run else None
+
+
 @contextlib.contextmanager
 def replaying(found: Found, data: Path) -> Iterator[tuple[Mapping[str, str], ReplayCheck]]:
     """Yield the parameters and the check for a server on ``data``, and report its progress. Raises ShortReplay."""
@@ -85,7 +94,7 @@ def replaying(found: Found, data: Path) -> Iterator[tuple[Mapping[str, str], Rep
     check, own = ReplayCheck(found, data), {**replay_check.SETTINGS, "recovery_end_command": f"rm -f {REPLAYING}"}
     with (
         check.explaining(),
-        fetching(found.directory.variables, data, joined) as command,
+        fetching(found.directory.variables, data, joined, _last_segment(found)) as command,
         reporting_progress(data, found.choice),
     ):
         yield {**recovery.settings(found.choice, found.limit, command), **own}, check

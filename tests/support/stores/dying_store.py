@@ -5,7 +5,7 @@ from __future__ import annotations
 import multiprocessing
 import os
 import signal
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -48,6 +48,10 @@ class DyingStore:
 
     def stat(self, name: str) -> StoredObject | None:
         stored: StoredObject | None = self._call(self._store.stat, name)
+        return stored
+
+    def find(self, names: Sequence[str], *, is_expected: bool = False) -> StoredObject | None:
+        stored: StoredObject | None = self._call(self._store.find, names)
         return stored
 
     def listing(self, name: str) -> Listing:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 from typing import Any
 from uuid import UUID
 
@@ -15,8 +17,9 @@ from pgarchive.errors import Damaged, Refused
 from pgarchive.locate import periods
 from pgarchive.ownership import record
 from pgarchive.store import open_store
+from pgarchive.store.concurrency import both
 from pgarchive.survey import survey
-from pgherd_instance.config import machine, wal_environment
+from pgherd_instance.config import wal_environment
 from pgherd_instance.config.environment import Environment
 from pgherd_instance.config.wal_environment import COPY
 from pgherd_instance.system.errors import InstanceError
@@ -24,6 +27,8 @@ from pgjobs.queries import ArchiveEntry
 
 UID = "WAL_BUCKET_SCOPE_SUFFIX"
 """Variable with the path component that distinguishes clusters of the same name."""
+Ownership = tuple[Mapping[str, Any] | None, bool]
+"""The archive's recorded owner, and True if this cluster may not write to it."""
 
 
 def with_suffix(environment: Environment, which: str, suffix: str) -> Environment:
@@ -44,21 +49,15 @@ def newest_first(found: Iterable[tuple[datetime, ArchiveEntry]]) -> list[Archive
 def entries(environment: Environment, which: str, suffix: str) -> Iterator[tuple[datetime, ArchiveEntry]]:
     """Yield (time of its last use, entry) for each major version that has a base backup."""
     environment = with_suffix(environment, which, suffix)
-    places: dict[str, tuple[str, Mapping[str, str]]] = {}
-    for major in machine.installations(environment.paths):
-        variables = wal_environment.variables(environment, which, major)
-        if not variables:
-            raise InstanceError(f"no {'copy' if which == COPY else 'archive'} is configured")
-        if wal_environment.has_directory(variables):
-            # One prefix may serve all versions.
-            places.setdefault(str(open_store(variables)), (major, variables))
-    catalog = read_catalog(variables for _, variables in places.values())
+    places = _places(environment, which)
+    catalog = read_catalog(places.values())
     catalog.require_readable()
-    for (major, variables), directory in zip(places.values(), catalog.directories, strict=True):
-        if found := directory.contents.backups and backups.described(directory.archive):
-            surveyed = survey(directory.archive, directory.contents)
+    for (major, variables), directory in zip(places.items(), catalog.directories, strict=True):
+        if directory.contents.backups:
+            surveyed, (found, (owner, is_foreign)) = both(
+                partial(survey, directory.archive, directory.contents), partial(_details, environment, directory)
+            )
             windows = [backups.describe_window(window) for window in all_windows(surveyed)]
-            owner, is_foreign = _ownership(environment, variables)
             entry = ArchiveEntry(
                 uid=suffix.strip("/"),
                 major=major,
@@ -72,6 +71,33 @@ def entries(environment: Environment, which: str, suffix: str) -> Iterator[tuple
             yield _last_use(directory), entry
 
 
+def _places(environment: Environment, which: str) -> dict[str, Mapping[str, str]]:
+    """Return the variables of each installed major version that may have an archive."""
+    places: dict[str, tuple[str, Mapping[str, str]]] = {}
+    for major in sorted(
+        server.parents[1].name for server in environment.paths.installed.glob("[0-9][0-9]/bin/postgres")
+    ):
+        variables = wal_environment.variables(environment, which, major)
+        if not variables:
+            raise InstanceError(f"no {'copy' if which == COPY else 'archive'} is configured")
+        if wal_environment.has_directory(variables):
+            # One prefix may serve all versions.
+            places.setdefault(variables[prefix_variable(variables)], (major, variables))
+    found = dict(places.values())
+    if len(found) > 1 and record.version_in(any_version := next(iter(found.values()))):
+        with suppress(Refused):
+            used = open_store(record.without_version(any_version)).listing("").directories
+            return {major: variables for major, variables in found.items() if major in used}
+    return found
+
+
+def _details(environment: Environment, directory: Directory) -> tuple[list[Mapping[str, Any]], Ownership]:
+    """Return the documents of a directory's backups, and its ownership."""
+    return backups.described(directory.archive, directory.contents.backups), _ownership(
+        environment, directory.variables
+    )
+
+
 def _last_use(directory: Directory) -> datetime:
     """Return the time of the newest backup, or of a later rollback to its data."""
     contents = directory.contents
@@ -79,8 +105,7 @@ def _last_use(directory: Directory) -> datetime:
     return max([contents.backups[-1].finished, *starts])
 
 
-def _ownership(environment: Environment, variables: Mapping[str, str]) -> tuple[Mapping[str, Any] | None, bool]:
-    """Return the archive's recorded owner, and True if this cluster may not write to it."""
+def _ownership(environment: Environment, variables: Mapping[str, str]) -> Ownership:
     root = open_store(record.without_version(variables))
     try:
         stored = record.read(root)

@@ -13,11 +13,13 @@ from pgarchive.history import History
 from pgherd.client.recovery.archive import content_of, locate_archive
 from pgherd_instance.jobs.backup import read_archive
 from pgherd_instance.system.errors import InstanceError
-from tests.pgarchive.stored_upgrade import ROLLED_BACK, store_rolled_back_upgrade
+from tests.pgarchive.stored_upgrade import ROLLED_BACK, store_rolled_back_upgrade, store_version
 from tests.pgarchive.timelines import time_of
 from tests.support.host.addresses import free_port
 from tests.support.servers.postgresql_server import binaries
+from tests.support.stores.google_storage import BUCKET, google_storage
 from tests.support.stores.object_stores import S3_KEYS
+from tests.support.stores.scripted_store import scripted_store
 
 
 @pytest.fixture
@@ -31,6 +33,24 @@ def bucket(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     for major in (17, 18):
         (tmp_path / f"usr/lib/postgresql/{major}").symlink_to(binaries(major))
     return tmp_path / "spilo"
+
+
+def test_no_request_is_repeated_or_concerns_an_unused_version(
+    bucket: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    store_version(bucket / "acid-x/wal", 10, [10, 11])
+    with google_storage() as storage, scripted_store(storage.address) as proxy:
+        for file in filter(Path.is_file, bucket.rglob("*")):
+            storage.objects[str(file.relative_to(bucket.parent))] = file.read_bytes()
+        monkeypatch.delenv("WAL_S3_BUCKET")
+        monkeypatch.delenv("PGHERD_BUCKETS")
+        monkeypatch.setenv("WAL_GS_BUCKET", BUCKET)
+        monkeypatch.setenv("GCS_ENDPOINT", proxy.address)
+        assert read_archive.main([]) == 0
+    assert [entry["major"] for entry in json.loads(capsys.readouterr().out)] == ["17"]
+    asked = [str((call.identity, call.query.get("prefix"))) for call in proxy.calls]
+    assert len(asked) == len(set(asked)) <= 21
+    assert not any("/18/" in one for one in asked)
 
 
 @pytest.mark.parametrize("arguments", [[], ["--deleted"]], ids=["running", "deleted"])
