@@ -20,6 +20,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Siz
 from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from types import TracebackType
 from typing import Generic, Self, TypeVar
 
@@ -37,6 +38,7 @@ from pgarchive.manifest import Entry, manifest
 from pgarchive.names import BackupName
 from pgarchive.sentinel import Backup
 from pgarchive.server import Stopped
+from pgarchive.store.concurrency import both
 from pgarchive.system.memory import Budget
 
 MAKER = "maker"
@@ -153,8 +155,11 @@ class Draft:
         """
         suffix = self._archive.codec.suffix
         labels = {"backup_label": stopped.label.encode(), "tablespace_map": stopped.tablespace_map.encode()}
-        self._store(f"pg_control.tar{suffix}", lambda: [tar.small_file(f"/{CONTROL}", control), tar.END])
-        self._store(f"backup_label.tar{suffix}", lambda: [*itertools.starmap(tar.small_file, labels.items()), tar.END])
+        label_files = [*itertools.starmap(tar.small_file, labels.items()), tar.END]
+        both(
+            lambda: self._store(f"pg_control.tar{suffix}", lambda: [tar.small_file(f"/{CONTROL}", control), tar.END]),
+            lambda: self._store(f"backup_label.tar{suffix}", lambda: label_files),
+        )
         backup = replace(
             backup,
             uncompressed_size=self._plain,
@@ -168,8 +173,10 @@ class Draft:
             server_manifest = manifest(
                 backup, itertools.chain(self.ledger.manifest_entries(), _small(backup, {CONTROL: control, **labels}))
             )
-        store.write(f"{directory}/backup_manifest", server_manifest)
-        store.write(f"{directory}/metadata.json", [sentinel.metadata(backup)])
+        both(
+            partial(store.write, f"{directory}/backup_manifest", server_manifest),
+            partial(store.write, f"{directory}/metadata.json", [sentinel.metadata(backup)]),
+        )
         self._may_exist = True
         store.create(self.name.sentinel, [sentinel.sentinel(backup)])
         return backup

@@ -19,7 +19,8 @@ from pgjobs.values import parse_lsn
 
 logger = logging.getLogger(__name__)
 
-PAUSE = 0.2
+SHORTEST_PAUSE, LONGEST_PAUSE = 0.01, 0.2
+"""Seconds between two attempts. A replica without lag has the checkpoint at once."""
 
 
 def renew(replica: str, primary: str, used: int, segment_size: int, seconds: float) -> None:
@@ -34,10 +35,12 @@ def renew(replica: str, primary: str, used: int, segment_size: int, seconds: flo
         logger.info("no checkpoint since the last backup; requesting one on the primary")
         desired, record = _checkpoint(primary)
         limit = StallLimit(seconds, lambda: min(_replayed(connection), record))
+        pause = SHORTEST_PAUSE
         while _last_checkpoint(connection) < desired:
             if limit.is_reached():
                 raise ServerError(f"the replica has got no closer to the primary's checkpoint for {seconds:.0f} s")
-            time.sleep(PAUSE)
+            time.sleep(pause)
+            pause = min(2 * pause, LONGEST_PAUSE)
 
 
 @server.refusal("cannot create a restartpoint on the replica")

@@ -54,6 +54,7 @@ from pgarchive.expiry import earlier_versions, removal, renewal, retention
 from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX, BackupName
 from pgarchive.ownership import description
 from pgarchive.ownership.guard import NotOwner, require_owner
+from pgarchive.store.concurrency import each
 from pgarchive.survey import survey
 from pgarchive.system import environment, numbers
 from pgherd_instance.config import archive_updates
@@ -78,7 +79,7 @@ KEY_WARNING = timedelta(days=30)
 """Time before the expiry of the encryption key from which the status names it."""
 MAX_LAG = 64 << 20
 """Maximum lag of a replica that takes a backup, in bytes."""
-HELD = "Some expired backups stay, because a restore holds them"
+HELD = "Some expired backups stay, because a restore reads them"
 REPLICAS = ("replica", "sync_standby", "quorum_standby")
 LEADERS = ("leader", "standby_leader")
 
@@ -191,33 +192,34 @@ def run(directory: Path, *, now: bool, request: str = "") -> datetime:
     data, name, members = connection.data(), connection.member_name(), cluster_members()
     archive = open_archive(variables)
     require_owner(archive.store)
-    predecessor.check(variables, connection.data())
     promotion_report.compare(archive.wal, data, name)
     settings = settings_of(variables)
-    _upload_records(archive, data)
-    _upload_manifest(archive, directory)
+    errands = (
+        partial(predecessor.check, variables, data),
+        partial(_upload_records, archive, data),
+        partial(_upload_manifest, archive, directory),
+    )
+    each(lambda errand: errand(), errands)
     request_comparison(variables)
     standby_leader = next((member["name"] for member in members if member["role"] == "standby_leader"), None)
     check = partial(soundness.check, archive, data, is_standby_leader=name == standby_leader)
-    found = check()
-    if found.wal:
-        restored_volume.compare(variables, data, found.wal.timeline)
-    if found.wal and not found.contents.backups:
-        predecessor.record_kept_data(variables, data, found.wal.timeline)
-    if found.wal or _is_leader(name, members):
-        renewal.renew_records(archive)
-        _request_if_unsound(data, found)
-    duty = duty_of(name, members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not found.contents.backups)
-    plan = decide(found.contents, unfinished_backups(archive, name), settings.schedule, duty, datetime.now(UTC))
+    found, plan = None, Plan(True, next(CronSim(settings.schedule, datetime.now(UTC))))
+    # On a replica, the first check only decides if a backup is due.
+    if not ((now or request) and any(one["name"] == name and one["role"] in REPLICAS for one in members)):
+        found = check()
+        _act_on(found, archive, variables, is_leader=_is_leader(name, members))
+        duty = duty_of(name, members, variables.get("WALG_BACKUP_FROM_REPLICA"), first=not found.contents.backups)
+        plan = decide(found.contents, unfinished_backups(archive, name), settings.schedule, duty, datetime.now(UTC))
     at_once = now or bool(request) or VolumeLayout(data).backup_needed.exists()
     kept = ""
-    if plan.make or at_once:
-        archive_status.record_check(data, found.for_status)
+    if found is None or plan.make or at_once:
+        if found:
+            archive_status.record_check(data, found.for_status)
         if not (now or request or _server_accepts_connections()):
             raise ServerNotReady
         with _closing_gap(data), attempt(data, request, now=now), archive_status.reporting_progress(data):
             take_backup(archive, variables, members, full=at_once, keep=archive_status.is_to_keep(data, request))
-        found = check(found.contents)
+        found = check(found.contents if found else None)
         soundness.note_backup(data, found)
         request_comparison(variables)
         # Expire only after a successful backup. While backups fail, the old ones are the only ones.
@@ -228,6 +230,18 @@ def run(directory: Path, *, now: bool, request: str = "") -> datetime:
     archive_status.record_backups(data, found.for_status, request, settings=problems, kept=kept, key_expires=expires)
     # A primary that was restarting may still have a gap, and no promotion follows that would check it again.
     return min(plan.next_check, datetime.now(UTC) + (SOON if found.is_down else CHECK_INTERVAL))
+
+
+def _act_on(found: soundness.Soundness, archive: Archive, variables: Mapping[str, str], *, is_leader: bool) -> None:
+    """Carry out the leader's duties after a check."""
+    data = connection.data()
+    if found.wal:
+        restored_volume.compare(variables, data, found.wal.timeline)
+    if found.wal and not found.contents.backups:
+        predecessor.record_kept_data(variables, data, found.wal.timeline)
+    if found.wal or is_leader:
+        renewal.renew_records(archive)
+        _request_if_unsound(data, found)
 
 
 def key_expiry(codec: Codec) -> str:
@@ -412,7 +426,7 @@ def expire_earlier_versions(variables: Mapping[str, str], current: Contents, num
     except ArchiveError as error:
         logger.error("cannot apply the retention to earlier versions: %s", error)
         return f"Expired backups of earlier versions cannot be deleted: {error}" if is_agreed else ""
-    until = "no restore holds them" if is_agreed else "you set spec.backup.expireEarlierVersions"
+    until = "no restore reads them" if is_agreed else "you set spec.backup.expireEarlierVersions"
     return f"The expired backups of PostgreSQL {', '.join(kept)} stay until {until}" if kept else ""
 
 

@@ -95,7 +95,7 @@ def check(archive: Archive, data: Path, earlier: Contents | None = None, *, is_s
         wal, is_down = None, True
     had_backups = inventory.read(data, archive.store) is not None
     # Each digest is older than the survey, so that a change in between causes another check.
-    sentinels = inventory.digest_of_sentinels(archive.store)
+    sentinels = inventory.digest_of_sentinels(archive.store) if wal else ""
     contents = read_contents(archive, earlier)
     if wal and renewal.renew_histories(archive, contents, data / "pg_wal", wal.timeline):
         contents = read_contents(archive)

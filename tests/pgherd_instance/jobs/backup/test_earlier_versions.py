@@ -47,7 +47,7 @@ def test_a_member_deletes_them_only_with_consent(tmp_path: Path, is_shared: bool
     before = list_contents(earlier)
     assert "PostgreSQL 17 stay until you set" in expire_earlier_versions(new, CURRENT, 2)
     with holds.holding(earlier.store, before, before.backups):
-        assert "no restore holds them" in expire_earlier_versions(new | agreed, CURRENT, 2)
+        assert "no restore reads them" in expire_earlier_versions(new | agreed, CURRENT, 2)
     assert list_contents(earlier).backups
     if is_shared:
         record.claim(earlier.stores[-1], record.Cluster("prod", "acid-shop"))
