@@ -9,9 +9,10 @@ from dataclasses import asdict, replace
 from datetime import UTC, datetime
 
 from pgarchive.errors import Damaged, Missing
-from pgarchive.names import BACKUP_DIRECTORY
+from pgarchive.names import BACKUP_DIRECTORY, SENTINEL_SUFFIX
 from pgarchive.ownership import heartbeat, record
 from pgarchive.store import SHORT_PATIENCE, Store, open_store
+from pgarchive.store.concurrency import each
 from pgarchive.succession.candidates import Namesake, Origin
 
 ORIGIN = f"{record.DIRECTORY}/origin.json"
@@ -28,6 +29,7 @@ class Namesakes:
     def __init__(self, variables: Mapping[str, str], patience: float = SHORT_PATIENCE) -> None:
         self._variables = record.without_version(variables)
         self._patience = patience
+        self._roots: dict[str, Store] = {}
         self._name = next((name for name in variables if re.fullmatch(r"WAL[GE]_\w+_PREFIX", name)), "")
         prefix = self._variables.get(self._name, "").rstrip("/")
         self._path = _PATH.fullmatch(prefix)
@@ -42,22 +44,26 @@ class Namesakes:
         return {**readable, self._name: "/".join(filter(None, (self.parent, uid, "wal")))}
 
     def root(self, uid: str) -> Store:
-        return open_store(self.variables(uid), self._patience)
+        if uid not in self._roots:
+            self._roots[uid] = open_store(self.variables(uid), self._patience)
+        return self._roots[uid]
 
     def read(self, namespace: str, *, with_unowned: bool = True) -> list[Namesake]:
         """Return the used archives, except those of other namespaces."""
-        found = []
-        for uid in self._uids():
+
+        def read_one(uid: str) -> Namesake | None:
             root = self.root(uid)
             owned = record.read(root)
             is_relevant = owned.owner.namespace == namespace if owned else with_unowned
             if not is_relevant:
-                continue
+                return None
             beat = heartbeat.read(root)
             if last_sign := beat.stored if beat else heartbeat.last_sign(root) or _last_backup(root):
                 since = owned.since if owned else None
-                found.append(Namesake(uid, last_sign, since, beat.sequence if beat else -1, self.origin(uid)))
-        return found
+                return Namesake(uid, last_sign, since, beat.sequence if beat else -1, self.origin(uid))
+            return None
+
+        return list(filter(None, each(read_one, self._uids())))
 
     def has_other_namespace(self, namespace: str) -> bool:
         """True if a cluster outside this namespace owns one of the archives."""
@@ -66,6 +72,15 @@ class Namesakes:
 
     def has_backup(self, uid: str) -> bool:
         return _last_backup(self.root(uid)) is not None
+
+    def only_major(self, uid: str) -> int | None:
+        """Return an archive's major version if it has backups, and never had another version."""
+        root = self.root(uid)
+        versions = [name for name in root.listing("").directories if name.isdecimal() or name == BACKUP_DIRECTORY]
+        if len(versions) != 1 or not versions[0].isdecimal():
+            return None
+        stored = root.listing(f"{versions[0]}/{BACKUP_DIRECTORY}").objects
+        return int(versions[0]) if any(one.name.endswith(SENTINEL_SUFFIX) for one in stored) else None
 
     def running(self, archives: Iterable[Namesake]) -> list[Namesake]:
         """Return the archives whose cluster may still write."""

@@ -81,10 +81,10 @@ def ask_the_store(pod: Environment, observed: Machine, major: str) -> Machine:
     observed = replace(observed, selection=_selection(pod, major))
     try:
         sources = _sources(pod, major)
-        if not sources.has_predecessor():
+        if not (predecessors := sources.predecessors()):
             return replace(observed, has_no_predecessor=True)
-        if len(observed.installations) > 1 and (decision := sources.decide(is_final=False)):
-            return replace(observed, cluster_version=str(decision.found.choice.chain[-1].major))
+        if len(observed.installations) > 1 and (version := sources.major_of(predecessors)):
+            return replace(observed, cluster_version=str(version))
     except ArchiveError as error:
         logger.warning("the archive to continue is not known yet: %s", error)
     return observed

@@ -77,8 +77,8 @@ class Sources:
         self._namespace, self.selection, self._of_copy = predecessor.namespace_of(first), selection, copy
         self._copy_fails_since: float | None = None
 
-    def has_predecessor(self) -> bool:
-        """False if no store has an archive to continue. Raises ArchiveError."""
+    def predecessors(self) -> list[tuple[Reading, Namesake]]:
+        """Return the archive to continue in each store that was read; none if no store has one. Raises ArchiveError."""
         readings = [self._read(self._first)]
         # A selection may name an archive that only the copy has.
         if self._copy and (self.selection or not readings[0].archives):
@@ -87,7 +87,16 @@ class Sources:
             except ArchiveError:
                 if not readings[0].archives:
                     raise
-        return bool(self._chosen(readings))
+        return self._chosen(readings)
+
+    def major_of(self, predecessors: Sequence[tuple[Reading, Namesake]]) -> int | None:
+        """Return the version of the data to continue, or None if there is none. Raises like :meth:`decide`."""
+        reading, source = predecessors[0]
+        # The search reads WAL, and the recovery repeats it.
+        if self._copy is None and (major := reading.namesakes.only_major(source.uid)):
+            return major
+        decision = self.decide(is_final=False)
+        return decision.found.choice.chain[-1].major if decision else None
 
     def earlier_data(self) -> str:
         """Name an archive whose data a new cluster would lack; empty if no store has one. Raises ArchiveError.
@@ -156,7 +165,8 @@ class Sources:
             _require_silence(reading, {one.uid for one in reading.archives if one.owned_since})
         chosen = self._chosen(readings)
         for reading, source in chosen if is_final else ():
-            _require_silence(reading, {source.uid})
+            if not any(one.uid == source.uid and one.owned_since for one in reading.archives):
+                _require_silence(reading, {source.uid})
         if not chosen:
             return None
         offers = [

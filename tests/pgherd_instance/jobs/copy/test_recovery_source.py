@@ -138,7 +138,7 @@ def test_the_copy_is_used_if_it_reaches_further(sites: Sites, first: str, note: 
             sites.first.store(12, lacking=11)
         case "behind":
             sites.first.store(11)
-    assert sites.sources().has_predecessor()
+    assert sites.sources().predecessors()
     decision = sites.decide()
     assert (decision.is_from_copy, last_commit(decision.found)) == (True, time_of(12))
     assert decision.note.startswith(note)
@@ -158,7 +158,7 @@ def test_if_neither_end_can_be_restored_the_later_time_is_offered(sites: Sites) 
 
 def test_a_copy_without_a_backup_is_not_empty(sites: Sites) -> None:
     sites.copy.begin(12)
-    assert sites.sources().has_predecessor()
+    assert sites.sources().predecessors()
     place = next(value for name, value in sites.copy.variables.items() if name.endswith("_PREFIX"))
     waits = sites.waits()
     assert f"cannot be restored from {place.partition('/spilo/')[0]}/spilo/" in waits
@@ -175,7 +175,7 @@ def test_an_unreachable_copy_delays_the_first_store_for_a_minute(sites: Sites) -
 def test_an_empty_first_store_waits_for_the_copy_forever(sites: Sites) -> None:
     with sites.copy.unreachable():
         with pytest.raises(ArchiveError):
-            sites.sources().has_predecessor()
+            sites.sources().predecessors()
         with pytest.raises(ArchiveError, match=r"may have the latest data.*spec\.backup\.copy\.destination"):
             sites.sources().decide(for_copy=0)
 
@@ -188,7 +188,7 @@ def test_an_unreachable_first_store_is_awaited_and_the_copy_is_offered(sites: Si
 
 
 def test_two_empty_stores_start_a_new_cluster(sites: Sites) -> None:
-    assert not sites.sources().has_predecessor()
+    assert not sites.sources().predecessors()
     assert sites.sources().decide() is None
 
 
@@ -202,7 +202,7 @@ def test_an_empty_cluster_in_the_first_store_does_not_hide_the_copy(sites: Sites
     sites.first.store(14, OTHER)
     assert "2 archives have different data" in sites.waits()
     assert sites.decide(f"{LOST}@").is_from_copy
-    assert not sites.sources(f"{LOST}@{time_of(11).isoformat()}").has_predecessor(), "spec.clone restores that time"
+    assert not sites.sources(f"{LOST}@{time_of(11).isoformat()}").predecessors(), "spec.clone restores that time"
 
 
 def test_a_successor_is_recorded_in_both_stores(sites: Sites) -> None:
@@ -233,3 +233,12 @@ def test_a_first_archive_without_the_uid_in_its_path_is_compared_too(sites: Site
     (tmp_path / "whole/17").replace(tmp_path / "fixed")
     record.claim(open_store(sites.first.variables), CLUSTER)
     assert not sites.decide().is_from_copy
+
+
+def test_only_an_archive_with_several_versions_is_searched_for_the_version(sites: Sites) -> None:
+    sites.first.store(12, lacking=11)
+    sources = Sources(sites.first.variables, {}, "", PATIENCE)
+    assert sources.major_of(sources.predecessors()) == 17
+    sites.first.root().write("18/wal_005/00000002.history", [b""])
+    with pytest.raises(ArchiveError, match="cannot be restored"):
+        sources.major_of(sources.predecessors())
