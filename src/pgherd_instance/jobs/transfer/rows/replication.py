@@ -361,8 +361,11 @@ def has_nothing_to_deliver(link: Link) -> bool:
     and consumes nothing. That costs a fraction of a turn.
     """
     source = link.source
-    with _waiting(link) as is_waiting:
-        position = source.value(UNUSED_POSITION, name_of(link), MAX_PEEKED_WAL) if is_waiting else None
+    name = name_of(link)
+    with subscription_limit.reserved(name):
+        if subscriptions.of_database(link.target.session).get(name) is not False:
+            return False
+        position = source.value(UNUSED_POSITION, name, MAX_PEEKED_WAL)
         return position is not None and _flush(source, position) and _is_empty(link, until=None)
 
 
@@ -372,18 +375,11 @@ def skip_confirmed_wal(link: Link) -> None:
     PostgreSQL moves the start only while it decodes WAL that is confirmed already. So after a short turn, the next
     reader would decode all the server's WAL since the turn before it.
     """
-    with _waiting(Link(link.source, link.target.or_connected)) as is_waiting:
-        if confirmed := is_waiting and link.source.value(CONFIRMED, name_of(link)):
-            _is_empty(link, until=confirmed)
-
-
-@contextlib.contextmanager
-def _waiting(link: Link) -> Iterator[bool]:
-    """Yield True if the subscription is neither enabled nor running. It then stays so."""
     name = name_of(link)
     with subscription_limit.reserved(name):
-        own = subscription_limit.active(link.target, name).get(name)
-        yield own is not None and not (own.is_enabled or own.is_running)
+        is_waiting = name not in subscription_limit.active(link.target.or_connected)
+        if is_waiting and (confirmed := link.source.value(CONFIRMED, name)):
+            _is_empty(link, until=confirmed)
 
 
 def _is_empty(link: Link, until: str | None) -> bool:

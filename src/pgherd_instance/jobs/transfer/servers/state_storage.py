@@ -3,7 +3,8 @@
 The state is written in the database's own transactions. So it is never ahead of the rows that it describes, even after
 a crash or a failover. It has two forms:
 
-* A copy that has never been open has a table, because it records every object.
+* A copy has a table, because it records every object. It is converted just after the copy has opened, so that clients
+  do not wait for that.
 * A database that clients write to may have publications of all tables, and consumers that decode every table. Logical
   decoding skips the catalog, so there the state is in the bodies of functions. Every user can read those, so they hold
   no secret. Keys with the same text before a colon form a group, and a write replaces the function of its group.

@@ -97,7 +97,7 @@ def _complete(link: Link, entries: Sequence[Entry], *, replicates: bool) -> None
     if key := next(iter(definitions.changed(entries, link.target)), "") or next(new, ""):
         raise InstanceError(f"{key} has just changed in {link.source}")
     remaining = _remaining_tables(link, replicates=replicates)
-    with MORE_SESSIONS:
+    with MORE_SESSIONS if remaining or late or not replicates else contextlib.nullcontext():
         direct.copy_rest(link, remaining)
         restore.create_late(link, late, restore.Mode.FINAL)
         restore.create_unvalidated(link, restore.unvalidated(entries, link.target))
@@ -172,7 +172,6 @@ def settle(links: Sequence[Link], decision: Decision, opened: Callable[[], None]
         if is_opening := is_behind(link.target):
             link.target.state.decision.set(decision)
             replication.unsubscribe(link.target)
-            link.target.keep_state_in_catalog()
             fence.open_(link.target)
         return is_opening
 
@@ -186,6 +185,7 @@ def settle(links: Sequence[Link], decision: Decision, opened: Callable[[], None]
 
     opening = list(itertools.compress(links, visits.each(links, open_target)))
     opened()
+    visits.each(opening, lambda link: link.target.keep_state_in_catalog())
     visits.each(links, retire_source)
     visits.each(opening, lambda link: link.target.state.settled.set(decision))
 

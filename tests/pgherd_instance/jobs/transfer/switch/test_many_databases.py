@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 from collections import Counter
@@ -42,7 +43,7 @@ END $$; COMMIT"""
 
 @pytest.fixture(scope="module")
 def service() -> Iterator[Server]:
-    with managed(17, wal_writer_delay="10s", **SETTINGS) as server:
+    with managed(int(os.environ.get("SOURCE_MAJOR", "17")), wal_writer_delay="10s", **SETTINGS) as server:
         yield server
 
 
