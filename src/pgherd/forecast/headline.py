@@ -12,7 +12,7 @@ from typing import assert_never
 
 from pgherd.forecast.durations import roughly
 from pgherd.forecast.forecast import Forecast, Members
-from pgherd.plan.databases.access_steps import RevokePrivileges
+from pgherd.forecast.lost_access import lost_access
 from pgherd.plan.operations.steps import (
     DeletePreviousData,
     Failover,
@@ -80,8 +80,7 @@ def headline(forecast: Forecast) -> str:
     said: dict[_Topic, list[str]] = {topic: [] for topic in _Topic}
     for topic, sentence in (_meaning(impact) for impact in Impact if impact in impacts):
         said[topic].append(sentence)
-    if any(isinstance(step, RevokePrivileges) for step in steps):
-        said[_Topic.CLIENTS].append("Privileges are revoked.")
+    said[_Topic.CLIENTS] += filter(None, map(lost_access, steps))
     if not impacts:
         sentences = [*_held_back(forecast)] or [_unknown(forecast) or NO_STEPS]
     else:

@@ -8,6 +8,8 @@ import pytest
 
 from pgherd.forecast.forecast import MAY_PAUSE, POOLERS, UPGRADES, Forecast, ForecastStep, forecast
 from pgherd.forecast.headline import NO_PAUSE, headline
+from pgherd.plan.databases.access_steps import AdmitGuests, DropPrivileges, RevokePrivileges
+from pgherd.plan.databases.sql_steps import AlterRole, DropRole, RetireLogin, RevokeMembership
 from pgherd.plan.planner import CONCERNS
 from pgherd.plan.steps import Impact, Step
 from tests.pgherd.forecast.changes import LARGE, SMALL, version
@@ -83,6 +85,30 @@ def test_only_a_harmless_impact_gets_the_promise(impact: Impact) -> None:
     said = headline(Forecast((ForecastStep(1, "", step),)))
     assert (NO_PAUSE in said) == (impact in harmless)
     assert ("Nothing is deleted" in said) == (impact is not Impact.DESTROY)
+
+
+ANN: dict[str, Any] = {"reason": "", "role": "ann"}
+GUESTS: dict[str, Any] = {"reason": "", "database": "shop", "recorded": frozenset()}
+NO_LOGIN, REVOKED = "A role can no longer log in.", "Privileges are revoked."
+
+
+@pytest.mark.parametrize(
+    ("step", "expected"),
+    [
+        (AlterRole(**ANN, flags=("NOCREATEDB", "NOLOGIN"), method="md5"), NO_LOGIN),
+        (RetireLogin(**ANN, name="ann_deleted", left_at=""), NO_LOGIN),
+        (DropRole(**ANN), NO_LOGIN),
+        (AlterRole(**ANN, flags=("NOSUPERUSER",), method="md5"), REVOKED),
+        (RevokePrivileges(**ANN, database="shop", privileges=("SELECT",)), REVOKED),
+        (DropPrivileges(**ANN, database="shop"), REVOKED),
+        (RevokeMembership(**ANN, group="shop_reader"), REVOKED),
+        (AdmitGuests(**GUESTS, granted=frozenset(), revoked=frozenset({"ann"})), REVOKED),
+        (AdmitGuests(**GUESTS, granted=frozenset({"ann"}), revoked=frozenset()), NO_PAUSE),
+        (AlterRole(**ANN, flags=("LOGIN",), method="md5"), NO_PAUSE),
+    ],
+)
+def test_the_headline_names_lost_access(step: Step, expected: str) -> None:
+    assert headline(Forecast((ForecastStep(1, "", step),))) == expected + KEPT
 
 
 def test_the_concerns_of_held_back_changes_exist() -> None:

@@ -52,7 +52,7 @@ class Totals:
     seconds: float
     write_pause: float
     revocations: int
-    """The number of steps that revoke privileges."""
+    """The number of steps that revoke privileges, including the right to log in."""
 
 
 @dataclass(frozen=True)

@@ -13,9 +13,9 @@ from pgherd.errors import Invalid, KubernetesError, ManifestError
 from pgherd.facts.objects.differences import differences
 from pgherd.forecast.forecast import Forecast, ForecastStep
 from pgherd.forecast.headline import headline
+from pgherd.forecast.lost_access import lost_access
 from pgherd.forecast.similar_steps import similar_steps
 from pgherd.kube.resources import resource_of
-from pgherd.plan.databases.access_steps import RevokePrivileges
 from pgherd.plan.plan import Plan
 from pgherd.plan.steps import Apply, Impact, PatchDynamicConfiguration, Step, Wait, leaves
 
@@ -74,7 +74,7 @@ def _totals(forecast: Forecast) -> Totals:
         impacts=dict(impacts + Counter({str(Impact.DESTROY): forecast.dropped_tenants})),
         seconds=forecast.seconds,
         write_pause=forecast.write_pause,
-        revocations=sum(isinstance(item.step, RevokePrivileges) for item in forecast.steps),
+        revocations=sum(bool(lost_access(item.step)) for item in forecast.steps),
     )
 
 
