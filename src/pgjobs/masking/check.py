@@ -120,7 +120,8 @@ class Check:
             missing = self.without_heirs(missing) or missing
             listed = ", ".join(".".join(place) for place in missing[:NAMED]) + (", …" if missing[NAMED:] else "")
             count = "1 column has" if len(missing) == 1 else f"{len(missing)} columns have"
-            yield f"{count} no rule: {listed}. To fix: review and add the draft of pgherd masking"
+            fix = "add the missing rules to the source's spec.masking; pgherd masking drafts them"
+            yield f"{count} no rule: {listed}. To fix: {fix}"
 
     def _unknown_names(self) -> Iterator[str]:
         tables = {table.name: table for table in self._catalog.tables}

@@ -136,7 +136,11 @@ def users(**changed):
 
 OBSTACLES = [
     ({}, ""),
-    (users(nick=None), "1 column has no rule: public.users.nick. To fix: review and add the draft of pgherd masking"),
+    (
+        users(nick=None),
+        "1 column has no rule: public.users.nick. To fix: add the missing rules to the source's spec.masking; "
+        "pgherd masking drafts them",
+    ),
     (users(nick="mask"), "public.users.nick has an unknown rule"),
     ({"public.nothing": "empty"}, "public.nothing is not a table"),
     ({"public.names": {"nick": "hash"}}, "public.names is not a table"),
