@@ -34,6 +34,8 @@ class OperationKind:
     """Arguments without which the operation fails."""
     preconditions: tuple[str, ...] = ()
     """Arguments that hold what a command's question has promised. If one is not met, nothing changes."""
+    noun: str = ""
+    """Names the action in a question. Empty if the action's own name is a noun."""
     consequence: str = ""
     """Shown before a confirmation. Empty if the command composes its own question."""
     restarts: str = ""
@@ -171,6 +173,7 @@ KINDS: Mapping[str, OperationKind] = {
             "expired": "set by the operator when the rollback period is over",
         },
         preconditions=("identifier",),
+        noun="Confirmation",
         consequence=(
             "The data that the last upgrade, restore or rollback set aside is deleted. Only the archive can restore it"
             " then. The data that the cluster serves stays."
@@ -181,6 +184,7 @@ KINDS: Mapping[str, OperationKind] = {
     "Rotate": OperationKind(
         "Passwords change now. Applications must read the new password from the Secret.",
         {"role": "the role, by default all that have rotation enabled"},
+        noun="Password rotation",
         consequence=(
             "Open connections continue. If the role keeps its name, the next login needs the new password from the "
             "Secret; otherwise the previous login works until it is removed. The Secrets of standby clusters keep "

@@ -99,7 +99,7 @@ async def ask_one(
         elif consequence and is_possible:
             output.note(consequence)
         return
-    confirm(f"{request.action} of {subject} on {session.server}{target}? {consequence}", yes=request.yes)
+    confirm(f"{kind.noun or request.action} of {subject} on {session.server}{target}? {consequence}", yes=request.yes)
     if request.yes and consequence:
         output.note(consequence)  # no question was shown
     operation = await requests.request(session, name, manifest)

@@ -37,8 +37,9 @@ async def ask_each(invocation: Invocation, selection: ClusterSelection, request:
         for key in sorted(stopped):
             output.note(f"{key}: {SKIPPED}", style="yellow")
         if remaining and not request.dry_run:
-            question = f"{request.action} of {', '.join(map(str, remaining))} on {session.server}?"
-            confirm(f"{question} {KINDS[request.action].consequence}".strip(), yes=request.yes)
+            kind = KINDS[request.action]
+            question = f"{kind.noun or request.action} of {', '.join(map(str, remaining))} on {session.server}?"
+            confirm(f"{question} {kind.consequence}".strip(), yes=request.yes)
         failed, confirmed = [], replace(request, yes=True)
         with output.results(request.form, as_array=True) as results:
             for key in selected:

@@ -44,13 +44,17 @@ def rotate(cluster: Cluster, operation: PostgresOperation) -> Progress:
                 return failed(str(draw))
             draws.append(draw)
     if not waiting:
-        logins = [f"{secret.role} as {cluster.context.credentials[secret.role].username}" for secret in secrets]
+        logins = [_with_login(secret.role, cluster.context.credentials[secret.role].username) for secret in secrets]
         replication = cluster.config.users.replication_username
         standbys = f". {STANDBYS_NEED_PASSWORD}" if any(secret.role == replication for secret in secrets) else ""
         skipped = "" if name else "".join(f". {sentence}" for sentence in _left_to_tenants(cluster))
         return succeeded(f"new passwords are in the Secrets: {', '.join(logins)}{standbys}{skipped}")
     message = f"setting new passwords in the database: {', '.join(waiting)}"
     return Progress(Phase.RUNNING, message, tuple(begun), tuple(draws))
+
+
+def _with_login(role: str, login: str) -> str:
+    return role if login == role else f"{role} as {login}"
 
 
 def _rotation_of(secret: RoleSecret) -> str:

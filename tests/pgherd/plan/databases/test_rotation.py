@@ -247,7 +247,7 @@ def outcome(world: World) -> str:
     ("spec", "arguments", "expected"),
     [
         (BY_LOGIN, {}, "Succeeded: new passwords are in the Secrets: app as app260302"),
-        ({}, {"role": "owner"}, "Succeeded: new passwords are in the Secrets: owner as owner"),
+        ({}, {"role": "owner"}, "Succeeded: new passwords are in the Secrets: owner"),
         ({}, {}, "Failed: no role of this cluster has rotation enabled; specify a role"),
         ({}, {"role": "ghost"}, "Failed: there is no role ghost with a Secret"),
         ({}, {"role": "group"}, "Failed: group does not log in according to the manifest"),
