@@ -46,16 +46,23 @@ def test_slow_database() -> None:
         reader.sql(re.search(r"fix +(CREATE INDEX.*)", diagnosis)[1])
         assert reader.sql("SELECT to_regclass('orders_customer_idx')")
 
-        with contextlib.closing(shop.connect()) as session:
-            session.pgconn.send_query(b"SELECT pg_sleep(600)")
-            reader.replacements["acid-shop 812"] = f"acid-shop {session.info.backend_pid}"
-            state = f"SELECT state FROM pg_stat_activity WHERE pid = {session.info.backend_pid}"
-            assert "SELECT pg_sleep($1)" in reader.run("pgherd sessions")
+        with (
+            contextlib.closing(shop.connect(database="shop", user="shop")) as blocker,
+            contextlib.closing(shop.connect(database="shop", user="shop")) as waiter,
+        ):
+            blocker.execute("SET application_name = billing; BEGIN")
+            blocker.execute("DELETE FROM orders WHERE id = 3")
+            waiter.execute("SET application_name = webshop")
+            waiter.pgconn.send_query(b"DELETE FROM orders WHERE id = 3")
+            blocking, waiting = blocker.info.backend_pid, waiter.info.backend_pid
+            reader.replacements |= {"812": str(blocking), "815": str(waiting)}
+            reader.wait_for_sql(f"SELECT pg_blocking_pids({waiting})", [blocking])
             reader.run("pgherd cancel")
-            reader.wait_for_sql(state, "idle")
+            reader.wait_for_sql(f"SELECT state FROM pg_stat_activity WHERE pid = {waiting}", "idle")
             reader.run("pgherd terminate")
-            reader.wait_for_sql(state, None)
-        assert "orders" in reader.run("pgherd advise")
+            reader.wait_for_sql(f"SELECT state FROM pg_stat_activity WHERE pid = {blocking}", None)
+        assert reader.sql("SELECT count(*) FROM orders WHERE id = 3") == 1
+        reader.sql("CREATE INDEX orders_customer_idx2 ON orders (customer_id)", user="shop")
 
 
 def knows_the_usual_lookup(reader: Reader) -> bool:
