@@ -9,7 +9,7 @@ broken network of the operator each change nothing.
 The operator writes the pod's condition ``Ready``, which the kubelet corrects if the node is running after all. Deleting
 the pod or removing a label would outlast a mistake, and the scheduler could put the replacement on the same node.
 
-After a partition, the kubelet needs up to a minute for that, because its watch waits for a back-off. So the operator
+After a partition, the kubelet has needed up to 30 s for that, probably because its watch backs off. So the operator
 takes its own mark back when the pod accepts connections again. The pod is then as Kubernetes alone would have left it.
 """
 

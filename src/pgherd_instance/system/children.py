@@ -24,7 +24,6 @@ from pathlib import Path
 from typing import NoReturn
 
 from pgarchive.system import allocator
-from pgherd_instance.system import immortal
 
 SHARED = (
     "argparse", "concurrent.futures.thread", "dataclasses", "google_crc32c", "gzip", "http.server", "lzma", "mmap",
@@ -63,7 +62,6 @@ def load_shared() -> None:
     gc.disable()
     for name in SHARED:
         importlib.import_module(name)
-    immortal.make_modules_immortal()
     gc.freeze()
     gc.enable()
     allocator.trim()

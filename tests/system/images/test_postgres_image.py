@@ -27,13 +27,6 @@ from tests.system.images.postgres_pods import (
     sql,
 )
 
-IMMORTAL = """
-import sys
-from pgherd_instance.system import children
-children.load_shared()
-print(sys.getrefcount(sys.modules["psycopg"].Connection.execute.__code__) == sys.getrefcount(None))
-"""
-
 
 @pytest.fixture
 def volume(tmp_path: Path) -> Path:
@@ -55,7 +48,6 @@ def test_a_restricted_pod_with_any_user_id(api: ApiServer, postgres_root: Path, 
             assert set(status["Uid"].split()) == {"10001"}
             assert (status["CapEff"], status["CapBnd"], status["NoNewPrivs"]) == (NOTHING, NOTHING, "1")
         assert container.exec("whoami") == "postgres"
-        assert container.exec("/opt/pgherd/bin/python", "-c", IMMORTAL) == "True", "review system/immortal.py"
         container.wait("patronictl shows the leader", lambda: "Leader" in container.exec("patronictl", "list"))
         assert (volume / "pgroot/data").stat().st_uid == 10001
         scrape = (
