@@ -29,7 +29,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: shop
-          image: ghcr.io/pgherd/pooler:0.4.0 # it has psql
+          image: ghcr.io/pgherd/pooler:0.5.0 # it has psql
           command:
             - sh
             - -c

@@ -16,7 +16,7 @@ spec:
         - {name: pgherd, emptyDir: {}}
       initContainers:
         - name: guard
-          image: ghcr.io/pgherd/operator:0.4.0
+          image: ghcr.io/pgherd/operator:0.5.0
           args: [migrate, acid-shop, --dbname, shop, --serve, /pgherd]
           restartPolicy: Always # a sidecar: it runs beside the later containers
           startupProbe:
@@ -27,7 +27,7 @@ spec:
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
       containers:
         - name: migration
-          image: ghcr.io/pgherd/pooler:0.4.0 # it has psql; use your application's image
+          image: ghcr.io/pgherd/pooler:0.5.0 # it has psql; use your application's image
           command: [sh, /pgherd/run, psql, "-1", -v, ON_ERROR_STOP=1, -c, ALTER TABLE orders ADD note text]
           volumeMounts: [{name: pgherd, mountPath: /pgherd}]
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

@@ -19,7 +19,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: refresh
-              image: ghcr.io/pgherd/operator:0.4.0
+              image: ghcr.io/pgherd/operator:0.5.0
               # After a week without a refresh, the copy is deleted with its Secrets.
               args: [clone, acid-shop, --as, acid-staging, --refresh, --ttl, 168h]
               securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
 - apiGroups:
   - ''
@@ -53,7 +53,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 value: 1000000
 preemptionPolicy: PreemptLowerPriority
 globalDefault: false

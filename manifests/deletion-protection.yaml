@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   failurePolicy: Fail
   paramKind:
@@ -37,7 +37,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -66,7 +66,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   failurePolicy: Ignore
   paramKind:
@@ -95,7 +95,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   failurePolicy: Fail
   paramKind:
@@ -125,7 +125,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   policyName: pgherd-protected-claims
   validationActions:
@@ -144,7 +144,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   policyName: pgherd-protected-clusters
   validationActions:
@@ -157,7 +157,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   policyName: pgherd-protected-namespaces
   validationActions:
@@ -173,7 +173,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   policyName: pgherd-protected-volumes
   validationActions:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
 - apiGroups:
   - acid.zalan.do
@@ -357,7 +357,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -375,18 +375,18 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 data:
   api_port: '8080'
-  connection_pooler_image: ghcr.io/pgherd/pooler:0.4.0
-  docker_image: ghcr.io/pgherd/postgres:0.4.0
+  connection_pooler_image: ghcr.io/pgherd/pooler:0.5.0
+  docker_image: ghcr.io/pgherd/postgres:0.5.0
   enable_admin_role_for_users: 'false'
   enable_crd_registration: 'true'
   enable_master_load_balancer: 'false'
   enable_patroni_failsafe_mode: 'true'
   enable_postgres_team_crd: 'false'
   enable_teams_api: 'false'
-  logical_backup_docker_image: ghcr.io/pgherd/postgres:0.4.0
+  logical_backup_docker_image: ghcr.io/pgherd/postgres:0.5.0
   pod_priority_class_name: pgherd-pod
   pod_security_restricted: 'true'
   pod_service_account_name: postgres-pod
@@ -400,7 +400,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -414,7 +414,7 @@ spec:
         app.kubernetes.io/name: pgherd
         app.kubernetes.io/instance: pgherd
       annotations:
-        checksum/config: a259841c81f0e0200c33b1392ce2350fd2255e1cf637b9176014317e320cdf96
+        checksum/config: 218ed514c536e476ef58d414f041d6c94fb75e482d45526e52c4ee8fda6f2778
     spec:
       serviceAccountName: pgherd
       securityContext:
@@ -442,7 +442,7 @@ spec:
             app.kubernetes.io/instance: pgherd
       containers:
       - name: operator
-        image: ghcr.io/pgherd/operator:0.4.0
+        image: ghcr.io/pgherd/operator:0.5.0
         imagePullPolicy: IfNotPresent
         args:
         - run
@@ -501,7 +501,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   podSelector:
     matchLabels:
@@ -571,7 +571,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -588,7 +588,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 rules:
 - apiGroups:
   - coordination.k8s.io
@@ -632,7 +632,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -650,7 +650,7 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   type: ClusterIP
   selector:
@@ -670,4 +670,4 @@ metadata:
   labels:
     app.kubernetes.io/name: pgherd
     app.kubernetes.io/instance: pgherd
-    app.kubernetes.io/version: 0.4.0
+    app.kubernetes.io/version: 0.5.0

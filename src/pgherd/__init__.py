@@ -1,3 +1,3 @@
 """pgherd runs PostgreSQL clusters on Kubernetes."""
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
