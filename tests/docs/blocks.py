@@ -124,8 +124,8 @@ def missing_lines(printed: str, real: str) -> list[str]:
 
 
 def _shape(text: str) -> str:
-    """Remove what depends on the machine, including the other wording of a very short duration."""
-    return _VARYING.sub("0", " ".join(text.split()).replace("less than 1 s", "about 1 s"))
+    """Remove what depends on the machine, including the other wording of a very small figure."""
+    return _VARYING.sub("0", " ".join(text.split()).replace("less than 1 s", "about 1 s").replace("less than 1", "1"))
 
 
 def _session(text: str) -> Iterator[Step]:
