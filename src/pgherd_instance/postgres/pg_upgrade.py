@@ -25,6 +25,7 @@ from pgherd_instance.system.errors import InstanceError
 
 LOGIN = "-c search_path=pg_catalog -c default_transaction_read_only=off -c synchronous_commit=local -c role=none"
 _FILE = re.compile(r'^(\S+\.(?:txt|log))$|"([^"]+\.log)"')
+_REFERRAL = re.compile(r"Consult the last few lines of (.+) for the probable cause of the failure\.")
 _ERROR = re.compile(r"\b(ERROR|FATAL|PANIC):  |: error: ")
 _PREAMBLE = re.compile(r"--|SELECT pg_catalog\.binary_upgrade_")
 _HAS_SECRET = re.compile(r"(?i)\b(PASSWORD|CONNECTION|OPTIONS)\b.*")
@@ -151,17 +152,28 @@ def describe_progress(share: float, elapsed: float, expected: float) -> str:
 
 def error_message(done: subprocess.CompletedProcess[str], directory: Path) -> str:
     """Return the output after the last passed check, with an excerpt of each file in ``directory`` that it names."""
-    lines = [line.strip() for line in f"{done.stdout}\n{done.stderr}".splitlines()]
+    output = f"{done.stdout}\n{done.stderr}".replace(" for\nthe probable cause", " for the probable cause")
+    lines = [line.strip() for line in output.splitlines()]
     passed = [number for number, line in enumerate(lines) if re.search(r"\s{2,}ok$", line)]
     kept: list[str] = []
     for line in lines[passed[-1] + 1 if passed else 0 :]:
         if line.startswith("Failure, exiting"):
             break
+        if logs := _referred_logs(line, directory):
+            kept += logs
+            continue
         if line:
             kept.append(re.sub(r"\s{2,}", ": ", line))
         if file := _FILE.search(line):
             kept += _excerpt(directory / (file[1] or file[2]))
     return f"pg_upgrade: {' '.join(kept)}"
+
+
+def _referred_logs(line: str, directory: Path) -> list[str]:
+    """Return an excerpt of each log that the line tells the user to read. Other lines give an empty list."""
+    referral = _REFERRAL.fullmatch(line)
+    names = re.findall(r'"([^"]+)"', referral[1]) if referral else []
+    return [text for name in names for text in _excerpt(directory / name) if text]
 
 
 def _excerpt(file: Path) -> list[str]:

@@ -24,6 +24,7 @@ A list of the problem columns is in the file:
 
 Failure, exiting
 """
+FAILURE = "*failure*\n\nConsult the last few lines of {logs} for\nthe probable cause of the failure.\nFailure, exiting"
 
 
 def test_only_the_refusal_is_reported_with_the_content_of_its_file(tmp_path: Path) -> None:
@@ -40,8 +41,24 @@ def test_only_the_refusal_is_reported_with_the_content_of_its_file(tmp_path: Pat
 def test_the_log_of_a_failed_tool_is_quoted(tmp_path: Path, is_absolute: bool) -> None:
     log = tmp_path / "pg_upgrade_dump_16606.log"
     log.write_text("pg_dump: error: query failed: ERROR:  out of shared memory\n")
-    output = f'*failure*\nConsult the last few lines of "{log if is_absolute else log.name}" for\nthe probable cause.'
-    assert "out of shared memory" in error_message(CompletedProcess([], 1, output, ""), tmp_path)
+    output = FAILURE.format(logs=f'"{log if is_absolute else log.name}"')
+    assert error_message(CompletedProcess([], 1, output, ""), tmp_path) == (
+        "pg_upgrade: *failure* pg_dump: error: query failed: ERROR:  out of shared memory"
+    )
+
+
+def test_both_logs_of_a_server_that_does_not_start_are_quoted(tmp_path: Path) -> None:
+    (tmp_path / "start.log").write_text("pg_ctl: could not start server\n")
+    (tmp_path / "server.log").write_text("LOG:  starting\nFATAL:  out of memory\n")
+    output = FAILURE.format(logs='"start.log" or "server.log"')
+    assert error_message(CompletedProcess([], 1, output, ""), tmp_path) == (
+        "pg_upgrade: *failure* pg_ctl: could not start server LOG:  starting FATAL:  out of memory"
+    )
+
+
+def test_a_log_that_cannot_be_read_is_named(tmp_path: Path) -> None:
+    message = error_message(CompletedProcess([], 1, FAILURE.format(logs='"gone.log"'), ""), tmp_path)
+    assert message.endswith('Consult the last few lines of "gone.log" for the probable cause of the failure.')
 
 
 def test_a_long_statement_does_not_hide_the_error(tmp_path: Path) -> None:
