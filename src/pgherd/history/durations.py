@@ -22,7 +22,9 @@ def pauses(entries: Iterable[Entry]) -> dict[str, float]:
 
 
 def _done(entries: Iterable[Entry]) -> Iterator[RecordedStep]:
-    return (step for entry in entries for step in entry.steps if not step.failed)
+    """Return the steps that ran in full. A failed operation can stop early, even before it pauses writes."""
+    whole = (entry for entry in entries if all(request.succeeded is not False for request in entry.requests))
+    return (step for entry in whole for step in entry.steps if not step.failed)
 
 
 def _medians(figures: Iterable[tuple[str, float | None]]) -> dict[str, float]:

@@ -8,7 +8,7 @@ from typing import Any
 from pgherd.forecast.durations import NOTHING_MEASURED, Durations, roughly
 from pgherd.forecast.forecast import Forecast, forecast
 from pgherd.history.durations import measured, pauses
-from pgherd.history.ledger import Entry, RecordedStep
+from pgherd.history.ledger import Cause, Entry, Origin, RecordedStep, Request
 from tests.pgherd.forecast.changes import LARGE, SMALL, version
 from tests.pgherd.plan.worlds import LEADER, NOW, REPLICA, make_cluster
 from tests.support.kube.operation_objects import operation
@@ -48,6 +48,17 @@ def test_a_new_member_takes_as_long_as_the_backup_did():
     members = [LEADER.but(tags={"archive": {"backup": "2026-03-01T00:00:00Z", "restore": 3600}}), REPLICA]
     cluster = make_cluster(members, spec={"numberOfInstances": 3}, was={"numberOfInstances": 2})
     assert 3600 < forecast(cluster.observed, cluster.config, NOW).seconds < 3700
+
+
+def test_an_upgrade_that_failed_early_does_not_shorten_the_next_forecast() -> None:
+    def upgrade(seconds: float, paused: float, *, succeeded: bool) -> Entry:
+        step = RecordedStep("a", "b", "StartUpgrade", NOW, "restart of the primary", seconds=seconds, paused=paused)
+        return Entry(1, NOW, (Cause(Origin.OPERATION, request=Request("Upgrade", succeeded=succeeded)),), (step,))
+
+    refused, complete = upgrade(4, 0, succeeded=False), upgrade(24, 8, succeeded=True)
+    assert measured([refused]) == pauses([refused]) == {}
+    assert measured([refused, complete]) == {"StartUpgrade": 24}
+    assert pauses([refused, complete]) == {"StartUpgrade": 8}
 
 
 def test_writes_pause_for_a_part_of_a_step() -> None:
