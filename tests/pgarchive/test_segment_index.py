@@ -48,7 +48,7 @@ def store_backup(archive, number, timeline=1):
 def archive_of(folder, segments):
     (folder / "wal_005").mkdir()
     for number in range(segments):
-        (folder / f"wal_005/{Segment(1, number)}.lz4").touch()
+        (folder / f"wal_005/{Segment(1, number)}.lz4").write_bytes(b"x")
     archive = open_archive({"WALG_FILE_PREFIX": str(folder)})
     for number in range(0, segments, 500):
         store_backup(archive, number)

@@ -54,9 +54,10 @@ def entries(environment: Environment, which: str, suffix: str) -> Iterator[tuple
     catalog.require_readable()
     for (major, variables), directory in zip(places.items(), catalog.directories, strict=True):
         if directory.contents.backups:
-            surveyed, (found, (owner, is_foreign)) = both(
+            surveyed, details = both(
                 partial(survey, directory.archive, directory.contents), partial(_details, environment, directory)
             )
+            found, (owner, is_foreign) = details
             windows = [backups.describe_window(window) for window in all_windows(surveyed)]
             entry = ArchiveEntry(
                 uid=suffix.strip("/"),
@@ -93,9 +94,8 @@ def _places(environment: Environment, which: str) -> dict[str, Mapping[str, str]
 
 def _details(environment: Environment, directory: Directory) -> tuple[list[Mapping[str, Any]], Ownership]:
     """Return the documents of a directory's backups, and its ownership."""
-    return backups.described(directory.archive, directory.contents.backups), _ownership(
-        environment, directory.variables
-    )
+    documents = backups.described(directory.archive, directory.contents.backups)
+    return documents, _ownership(environment, directory.variables)
 
 
 def _last_use(directory: Directory) -> datetime:
