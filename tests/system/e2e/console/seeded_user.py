@@ -120,10 +120,10 @@ class User:
         if detour == "reload":
             self.page.reload()
         self.press("Review the plan")
-        if detour == "reload the plan":
-            self.page.reload()
-        elif detour != "reload":
-            self.page.go_back() if detour == "back" else self.press("Back to editing")
+        if detour != "reload":
+            # Each of these returns to the editor, with the draft.
+            returns = {"back": self.page.go_back, "reload the plan": self.page.reload}
+            returns.get(detour, lambda: self.press("Back to editing"))()
             checked(self.page)
             self.press("Review the plan")
 
