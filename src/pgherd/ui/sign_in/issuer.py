@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import urlencode
 
+from authlib.integrations.base_client import MismatchingIssuerError
 from authlib.integrations.starlette_client import OAuth, OAuthError
 from httpx2 import HTTPError, create_ssl_context
 from joserfc.errors import JoseError
@@ -79,11 +80,13 @@ class Issuer:
         options: dict[str, Any] = {"scope": client.scopes, "code_challenge_method": "S256"}
         authorities = ssl.create_default_context(cafile=client.authority) if client.authority else create_ssl_context()
         options["verify"] = trust(authorities)
+        self._metadata_url = f"{client.issuer.rstrip('/')}/.well-known/openid-configuration"
         self._app = OAuth().register(
             "issuer",
             client_id=client.client_id,
             client_secret=client.secret.reveal() if client.secret else None,
-            server_metadata_url=f"{client.issuer.rstrip('/')}/.well-known/openid-configuration",
+            issuer=client.issuer,
+            server_metadata_url=self._metadata_url,
             client_kwargs=options,
         )
 
@@ -134,8 +137,6 @@ class Issuer:
 
     async def _metadata(self) -> Mapping[str, Any]:
         metadata: dict[str, Any] = await self._app.load_server_metadata()
-        if metadata.get("issuer") != self._client.issuer:
-            raise PgherdError(f"the issuer calls itself {metadata.get('issuer')}, not {self._client.issuer}")
         known = metadata.get("id_token_signing_alg_values_supported") or ALGORITHMS[:1]
         metadata["id_token_signing_alg_values_supported"] = [name for name in known if name in ALGORITHMS]
         return metadata
@@ -153,6 +154,9 @@ class Issuer:
             yield
         except HTTPError as error:
             raise Unreachable(f"{self._client.issuer} does not answer: {type(error).__name__}") from error
+        except MismatchingIssuerError:
+            fix = f"configure the name that {self._metadata_url} has in its field issuer"
+            raise PgherdError(f"the issuer {self._client.issuer} calls itself by another name. To fix: {fix}") from None
         except (OAuthError, JoseError) as error:
             said = getattr(error, "description", "") or getattr(error, "error", "") or type(error).__name__
             raise Forbidden(f"the sign-in was refused: {said}", code=403) from None
