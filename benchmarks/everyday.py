@@ -26,7 +26,8 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -305,17 +306,17 @@ def serve_teams(bench: Bench) -> None:
         address = cluster.service_address()
         until(lambda: psycopg.connect(secret_keys(api, f"{name}-postgres")["uri"], hostaddr=address).close() or True)
 
-    def create_database() -> None:
-        bench.program("createdb", f"floor_{time.monotonic_ns()}")
-
     if not bench.is_chosen("tenant"):
         return
     cluster.wait_settled(members=2)
     cluster.change(tenants={"namespaces": ["default"]})
     cluster.wait_settled(members=2)
-    bench.measure("tenant", lambda: request("wiki"), create_database)
-    if bench.is_checkout:  # branches.py has the branches of a template
-        bench.measure("tenant with from: empty", lambda: request("ci", **{"from": "empty"}), create_database)
+    # The upgrade has used up the other plain server.
+    with databases.source(MAJOR) as new, new.database.running():
+        floor = partial(replace(bench, floor=new.database).program, "createdb")
+        bench.measure("tenant", lambda: request("wiki"), partial(floor, "wiki"))
+        if bench.is_checkout:  # branches.py has the branches of a template
+            bench.measure("tenant with from: empty", lambda: request("ci", **{"from": "empty"}), partial(floor, "ci"))
 
 
 def move_in(bench: Bench) -> None:

@@ -106,9 +106,9 @@ def by_databases(count: int, method: str, *, way_back: bool = False) -> None:
         cpu, began = processor_seconds(source, target), time.monotonic()
         move = Move.of(target, source, folder, method=method, way_back=way_back)
         message = work(move, "switch", Phase.SWITCHED)
+        print(f"{count} databases, after {time.monotonic() - began:.0f} s: {message}", flush=True)
         work(move, "confirm", Phase.DONE)
-        print(f"{count} databases: {processor_seconds(source, target) - cpu:.0f} s of CPU, ", end="")
-        print(f"{time.monotonic() - began:.0f} s; {message}")
+        print(f"in all: {processor_seconds(source, target) - cpu:.0f} s of CPU, {time.monotonic() - began:.0f} s")
         for name, server, since in zip(("source", "target"), (source, target), starts, strict=True):
             print("{}: at most {} connections, {} logins".format(name, *load.connections(server, since)))
 
