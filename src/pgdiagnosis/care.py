@@ -69,7 +69,9 @@ def on_indexes(members: Sequence[Database], *, complete: bool) -> Iterator[Advic
             yield _drop(primary, index, f"duplicates {qualified(twins[0].schema, twins[0].name)}")
         elif complete and observed >= UNUSED_FOR and not index.required and index.size >= SMALL_INDEX:  # noqa: SIM102
             if (index.schema, index.name) not in used and not index.serves_foreign_key:
-                yield _drop(primary, index, f"has not been used on any member for {duration(observed)}")
+                # PostgreSQL does not record when an index was created.
+                period = f"in the last {duration(observed)}. Keep it if it is too new to have been needed"
+                yield _drop(primary, index, f"has not been used on any member {period}")
         twins.append(index)
 
 
