@@ -13,12 +13,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from pgherd.client.failover_strings import PORT
-from pgherd.client.first_connection import Login, current_name, owner_of
+from pgherd.client.first_connection import Login, owner_of
 from pgherd.client.session import Session
 from pgherd.desired.databases.uri_variants import CERTIFICATES, VARIANTS
 from pgherd.desired.names import certificate_secret
 from pgherd.errors import Forbidden, NotFound
 from pgherd.facts.certificates import AUTHORITIES
+from pgherd.facts.databases.dated_logins import current_name
 from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.kube.resources import PODS, SERVICES
 

@@ -75,7 +75,7 @@ def ordinary_role(spec: Mapping[str, Any]) -> str:
 
 
 def rotated_role(username: str, roles: Collection[str]) -> str:
-    """Undo :func:`current_name`."""
+    """Return the role to which a rotated login belongs."""
     return next((role for role in roles if login_date(role, username)), username)
 
 
@@ -88,8 +88,3 @@ def doubt_about(spec: Mapping[str, Any], role: str, database: str) -> str:
         known = ", ".join(one.database for one in fitting_owners(spec)) or "none"
         return f"the manifest has no login that owns {database}. To fix: pass -U, or a database with one ({known})"
     return ""
-
-
-def current_name(role: str, usernames: Collection[str]) -> str:
-    """Return the name under which the role logs in, which a rotation can change."""
-    return role if role in usernames else next((name for name in usernames if login_date(role, name)), role)

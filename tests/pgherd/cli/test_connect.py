@@ -9,7 +9,8 @@ import pytest
 
 from pgherd.cli.connect.one_string import Answer, Choice
 from pgherd.client.connection import spelled_strings, stored_strings
-from pgherd.client.first_connection import DRIVERS, Login, current_name, doubt_about, ordinary_role, owner_of
+from pgherd.client.first_connection import DRIVERS, Login, doubt_about, ordinary_role, owner_of
+from pgherd.facts.databases.dated_logins import current_name
 from pgherd.facts.secret import Secret
 from tests.pgherd.plan.simulated_secrets import keys, live, running
 

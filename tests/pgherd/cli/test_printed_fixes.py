@@ -100,6 +100,18 @@ async def test_commands_lead_to_the_secret_of_a_tenant(
         assert await in_shell(server, kubectl_path, str(caught.value).partition("To fix: ")[2]) == expected
 
 
+async def test_the_password_of_a_rotated_role_is_that_of_its_login(server: Server) -> None:
+    await make_cluster(server)
+    await add_statefulset(server)
+    metadata = {"name": "app", "namespace": "default", "labels": {"application": "spilo", "cluster-name": NAME}}
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": metadata}
+    await server.kube.create(SECRETS, secret | {"stringData": {"username": "app270108", "password": "rotated"}})
+    printed = await server.pgherd("password", NAME, "-U", "app")
+    assert (printed.code, printed.out) == (0, "rotated\n")
+    assert "app logs in as app270108" in printed.err
+    assert "has no Secret for role ap;" in (await server.pgherd("password", NAME, "-U", "ap")).err
+
+
 async def test_a_restore_without_a_terminal_asks_for_yes_before_it_reads_the_archive(server: Server) -> None:
     await make_cluster(server)
     refusal = await server.pgherd("restore", NAME, "--at", "latest")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from datetime import date
 
 _DATE = re.compile(r"[0-9]{6}")
@@ -17,3 +18,8 @@ def login_date(role: str, login: str) -> date | None:
         return date.fromisoformat(f"20{text}")
     except ValueError:
         return None
+
+
+def current_name(role: str, usernames: Collection[str]) -> str:
+    """Return the name under which the role logs in, which a rotation can change."""
+    return role if role in usernames else next((name for name in usernames if login_date(role, name)), role)

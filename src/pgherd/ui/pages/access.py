@@ -10,7 +10,7 @@ from typing import Any
 from pgherd.client import connection
 from pgherd.client.credentials import readable_credentials
 from pgherd.client.failover_strings import PORT
-from pgherd.client.first_connection import Login, current_name, ordinary_role, rotated_role
+from pgherd.client.first_connection import Login, ordinary_role, rotated_role
 from pgherd.client.manifests.line_numbers import Document
 from pgherd.client.manifests.validation import validate_object
 from pgherd.client.objects import Object, controller_id
@@ -20,6 +20,7 @@ from pgherd.client.views.overview import find
 from pgherd.client.views.privileges import Role, read_privileges
 from pgherd.desired.databases.connection_keys import POOLER
 from pgherd.errors import Forbidden, NotFound
+from pgherd.facts.databases.dated_logins import current_name
 from pgherd.facts.objects.config_and_storage import SecretObject
 from pgherd.facts.objects.merge_patch import merged
 from pgherd.ui.page_request import Page, PageRequest
