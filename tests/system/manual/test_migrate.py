@@ -53,6 +53,9 @@ def test_import() -> None:
 
         run(rds, "postgres", "DROP DATABASE shop WITH (FORCE)")
         reader.replacements |= {"new.example.org": source, "shop.example.org": address}
+        # The import has added master to spec.users, so admin is its member. At the target, master cannot grant itself.
+        accepting = re.search(r"to accept them: (.+)", reader.run("pgherd export acid-shop --to"))[1]
+        reader.shell(accepting)
         reader.run("pgherd export acid-shop --confirm")
         assert run(rds, "shop", COUNT) == [(1,)]
 
