@@ -15,7 +15,8 @@ MARK = re.compile(r"^ *# (Needs .+)", re.MULTILINE)
 """A comment that tells the reader what a block needs beyond ``make up``."""
 PART_OF_A_POD = "a part of a pod, which tests/docs/test_blocks.py validates"
 NOT_RUN = {
-    ("applications.md", ""): "run by tests/system/e2e/applications",
+    ("applications.md", "preparedDatabases"): "run by tests/system/e2e/applications",
+    ("applications.md", "ALLOW_NOSSL"): "run by tests/system/e2e/applications",
     ("availability.md", "Still missing"): "tests/system/e2e/failover/test_replaced_data.py loses these volumes",
     ("connect.md", "new Pool"): "tests/support/clients/drivers/writer.js has these settings",
     ("console.md", "impersonate:"): "rendered by tests/system/chart/test_templates.py",

@@ -75,8 +75,18 @@ def test_connect() -> None:
         eventually(lambda: shop.ask("SELECT true", shop.service_address("-internal")), "the new Service answers")
 
 
+def test_applications() -> None:
+    with reading("applications.md") as reader:
+        reader.turn_to("acid-gitea")
+        uri = re.search(r"postgresql://\S+@127\S+", reader.run("pgherd connect"))[0]
+        password = reader.shell("pgherd password acid-gitea -U gitea_owner_user").strip()
+        with psycopg.connect(uri, password=password) as session:
+            assert session.execute("CREATE TABLE repositories AS SELECT 1 AS id").rowcount == 1
+
+
 def test_drivers() -> None:
     with reading("drivers.md") as reader:
+        reader.create(preparedDatabases={"shop": {"defaultUsers": True}})
         reader.run("clientCertificates")
         shop = reader.cluster()
         for key in ("tls.crt", "tls.key"):
