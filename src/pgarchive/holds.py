@@ -108,13 +108,22 @@ def holding(
     chain: Sequence[Backup],
     afterwards: timedelta = timedelta(),
     renewal: timedelta = RENEWAL,
+    *,
+    can_resume: bool = True,
 ) -> Iterator[Hold]:
-    """Hold the chain during the block, and for ``afterwards``. After an error, the hold stays for the next attempt."""
+    """Hold the chain during the block, and for ``afterwards``.
+
+    After an error, the hold stays if the reader's next attempt ``can_resume`` this one.
+    """
     hold = Hold(store, contents, renewal)
     try:
         hold.cover(chain)
         yield hold
         hold.release(afterwards)
+    except BaseException:
+        if not can_resume:
+            hold.release(timedelta())
+        raise
     finally:
         hold.stop_renewing()
 

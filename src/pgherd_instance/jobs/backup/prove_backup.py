@@ -141,7 +141,8 @@ def _prove_newest(environment: Environment, archive: str) -> None:
         if earlier and not earlier.problem:
             logger.info("%s was verified at %s", backup.name, earlier.finished)
             return
-        with holds.holding(source.archive.store, source.contents, source.contents.chain(backup) or [backup]):
+        chain = source.contents.chain(backup) or [backup]
+        with holds.holding(source.archive.store, source.contents, chain, can_resume=False):
             outcome = prove(environment, source)
             proof.write(source.archive, backup.name, outcome)
     except NotTested as error:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import signal
 import subprocess
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -26,6 +27,7 @@ from tests.pgherd_instance import api_server
 from tests.pgherd_instance.jobs.upgrade.upgrades import archives
 from tests.pgherd_instance.pods import Pod, Pods, running, wait
 from tests.pgherd_instance.small_disks import small_disk
+from tests.support.host.polling import eventually
 
 MAJOR = 18
 LEGAL = (
@@ -105,6 +107,19 @@ def test_a_missing_library_leaves_the_backup_untested(proofs: Proofs) -> None:
     proofs.source.sql("DROP FUNCTION own CASCADE")
     assert "was not tested" in verdict
     assert "not_in_the_image" in verdict
+    assert not list(proofs.folder.glob("holds/*"))
+
+
+@pytest.mark.cluster
+def test_a_terminated_proof_does_not_keep_the_archive_in_use(proofs: Proofs) -> None:
+    """Deleting a cluster terminates its proof, and the user may delete the archive next."""
+    for file in proofs.folder.glob("*/*/proof.json"):
+        file.unlink()
+    with proofs.checker.begin(proofs.checker.sandbox.python, "-m", "pgherd_instance", "prove-backup") as process:
+        eventually(lambda: list(proofs.folder.glob("holds/*")), "the proof reads the backup")
+        process.terminate()
+    assert process.returncode == 128 + signal.SIGTERM
+    assert not list(proofs.folder.glob("holds/*"))
 
 
 @pytest.mark.cluster
