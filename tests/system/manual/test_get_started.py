@@ -78,6 +78,7 @@ def test_connect() -> None:
 def test_applications() -> None:
     with reading("applications.md") as reader:
         reader.turn_to("acid-gitea")
+        reader.replacements["--yes"] = "--yes --members 1"
         uri = re.search(r"postgresql://\S+@127\S+", reader.run("pgherd connect"))[0]
         password = reader.shell("pgherd password acid-gitea -U gitea_owner_user").strip()
         with psycopg.connect(uri, password=password) as session:
