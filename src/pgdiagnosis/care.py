@@ -11,7 +11,7 @@ from pgdiagnosis.catalog import Database, Index, Parameters, TableSize
 from pgdiagnosis.causes import Fix, set_field
 from pgdiagnosis.indexes import proposal
 from pgdiagnosis.overcommitment import overcommitment
-from pgdiagnosis.plans import LARGE
+from pgdiagnosis.plans import LARGE, Plan
 from pgdiagnosis.report import StatementRow
 from pgdiagnosis.units import counted, duration, percent, size
 from pgjobs.sql_quoting import qualified
@@ -75,11 +75,13 @@ def on_indexes(members: Sequence[Database], *, complete: bool) -> Iterator[Advic
         twins.append(index)
 
 
-def on_statements(statements: Iterable[StatementRow]) -> Iterator[Advice]:
-    """Yield one piece of advice for each index that the current statements lack."""
+def on_statements(statements: Iterable[StatementRow], database: Database) -> Iterator[Advice]:
+    """Yield one piece of advice for each index that the current statements of this database lack."""
     found: dict[tuple[str, str], Advice] = {}
     for row in statements:
-        if row.plan and (index := proposal(row.plan)):
+        if row.database != database.name or not row.plan or _predates_an_index(row.plan, database):
+            continue
+        if index := proposal(row.plan):
             for fix in index.fixes(row.database):
                 sentence = f"A statement {index.problem}: {row.text[:200]}"
                 found.setdefault((fix.database, fix.code), Advice("indexes", sentence, fix))
@@ -120,6 +122,13 @@ def _vacuum(name: str, table: TableSize, database: str) -> Fix:
     if table.autovacuum:
         return Fix(f"VACUUM (ANALYZE) {name}", "if the rows remain, an old transaction or a slot keeps them", database)
     return Fix(f"ALTER TABLE {name} RESET (autovacuum_enabled)", "autovacuum is off for this table", database)
+
+
+def _predates_an_index(plan: Plan, database: Database) -> bool:
+    """True if a table has got an index since the sampler read the plan. It may be the one that the plan lacks."""
+    known = {(table.schema, table.name): table.indexes for table in plan.tables}
+    on_its_tables = (index for index in database.indexes if index.valid and (index.schema, index.table) in known)
+    return any(index.name not in known[index.schema, index.table] for index in on_its_tables)
 
 
 def _drop(database: Database, index: Index, reason: str) -> Advice:

@@ -49,13 +49,13 @@ SELECT json_build_object(
         FROM chosen) AS t),
     'indexes', (SELECT coalesce(json_agg(i), '[]') FROM (
         SELECT schemaname AS schema, indexrelname AS name, relpages * 8192.0 AS size, idx_scan AS scans,
-            indisvalid AS valid,
+            s.relname AS table, indisvalid AS valid,
             indisunique OR indisexclusion OR indisreplident OR indisclustered OR relispartition AS required,
             EXISTS (SELECT FROM pg_constraint WHERE conrelid = indrelid AND contype = 'f' AND indkey[0] = ANY (conkey))
                 AS serves_foreign_key,
             md5(concat_ws('/', indrelid, relam, indkey, indclass, indcollation, indoption, reloptions,
                 regexp_replace(concat(indexprs, '/', indpred), ':location -?\\d+', '', 'g'))) AS definition
-        FROM pg_stat_user_indexes JOIN pg_index USING (indexrelid) JOIN pg_class AS c ON c.oid = indexrelid
+        FROM pg_stat_user_indexes AS s JOIN pg_index USING (indexrelid) JOIN pg_class AS c ON c.oid = indexrelid
         WHERE relpersistence <> 't' AND relid NOT IN (SELECT relid FROM pg_stat_progress_create_index)
         ORDER BY relpages DESC LIMIT 5000) AS i))
 """
@@ -105,6 +105,7 @@ class Index(Struct, frozen=True):
     required: bool = False
     serves_foreign_key: bool = False
     """True if deleting a referenced row may need it, however rarely that happens."""
+    table: str = ""
 
 
 class Database(Struct, frozen=True):

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import json
+
 import msgspec
 import pytest
 
+from pgdiagnosis import care, catalog
 from pgdiagnosis.activity import Calls
 from pgdiagnosis.indexes import proposal
+from pgdiagnosis.report import StatementRow
+from pgdiagnosis.statement_history import Figures
 from pgherd_instance.sampler.planner import TIMED_OUT, Subject, examine
 from tests.pgherd_instance.sampler.shops import running_shop
 from tests.support.host.polling import eventually
@@ -99,6 +104,22 @@ def test_the_index_is_used(shop, condition):
 @pytest.mark.parametrize("condition", HOPELESS)
 def test_no_index_is_proposed_that_fails_or_does_not_help(shop, condition):
     assert proposal(plan(shop, f"SELECT * FROM people WHERE {condition}")) is None
+
+
+def test_a_plan_gives_no_advice_once_its_table_has_a_new_index(shop):
+    def advice():
+        read = shop.sql("SET search_path = pg_catalog", catalog.DATABASE, user="postgres")
+        database = msgspec.json.decode(json.dumps(read), type=catalog.Database)
+        return [one.fix.code for one in care.on_statements([row], database)]
+
+    text = "SELECT * FROM people WHERE team = 4111"
+    row = StatementRow(text, "shop", "", Figures(1, 1, 1), None, plan(shop, text))
+    assert advice() == ["CREATE INDEX CONCURRENTLY ON public.people (team)"]
+    shop.sql("CREATE INDEX followed ON people (team)")
+    try:
+        assert advice() == []
+    finally:
+        shop.sql("DROP INDEX followed")
 
 
 def test_a_maximum_needs_an_index(shop):

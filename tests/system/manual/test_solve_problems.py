@@ -63,6 +63,7 @@ def test_slow_database() -> None:
             reader.wait_for_sql(f"SELECT state FROM pg_stat_activity WHERE pid = {blocking}", None)
         assert reader.sql("SELECT count(*) FROM orders WHERE id = 3") == 1
         reader.sql("CREATE INDEX orders_customer_idx2 ON orders (customer_id)", user="shop")
+        assert "CREATE INDEX" not in reader.run("pgherd advise")
 
 
 def knows_the_usual_lookup(reader: Reader) -> bool:

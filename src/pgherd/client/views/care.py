@@ -67,13 +67,14 @@ async def read_care(session: LightSession, name: str) -> Care:
     parameters = await _read(session, members, primary, (catalog.PARAMETERS, "postgres"), catalog.Parameters)
     found = Care(namespace=session.namespace, name=name)
     found.advice += care.on_memory(parameters, await _memory_limit(session, primary))
-    found.advice += care.on_statements(await current_statements(session, pods))
+    statements = await current_statements(session, pods)
     await _add(found, "replication slots", read_slot_dangers(session, members, primary, resource))
     for database in parameters.databases:
         copies = await _copies(session, members, pods, database, found)
         if copies:
             found.tables += copies[0].tables
             found.advice += care.on_tables(copies[0], parameters)
+            found.advice += care.on_statements(statements, copies[0])
             found.advice += care.on_indexes(copies, complete=len(copies) == len(pods))
             dangers = read_database_dangers(session, members, primary, database)
             await _add(found, f"sequences and foreign keys of database {database}", dangers)
