@@ -188,7 +188,9 @@ class PatroniClient:
     async def _check(self, method: str, path: str, answer: aiohttp.ClientResponse) -> None:
         if 200 <= answer.status < 300:
             return
-        message = " ".join((await answer.text(errors="replace")).split())[:500] or answer.reason
+        text = " ".join((await answer.text(errors="replace")).split())
+        # Without an explanation of its own, Patroni sends the error page of Python's HTTP server.
+        message = text[:500] if text and not text.startswith("<!DOCTYPE") else answer.reason
         raise PatroniError(
             f"Patroni {self._base}: {method} {path} refused ({answer.status}): {message}", code=answer.status
         )

@@ -112,6 +112,8 @@ async def test_refusals_carry_patronis_message(clients: dict[str, PatroniClient]
     with pytest.raises(PatroniError) as caught:
         await clients[leader].reinitialize()
     assert caught.value.code == 503
+    with pytest.raises(PatroniError, match=r"refused \(400\): Bad Request$"):
+        await clients[leader].patch_config({})
 
 
 @pytest.mark.cluster
