@@ -53,19 +53,19 @@ def cluster_names(incomplete: str) -> list[str]:
 
 
 async def _names(incomplete: str) -> list[str]:
-    import asyncio
-
-    async with asyncio.timeout(LONGEST):
-        _, names = await clusters_in_namespace(Invocation.of_words(_line()))
+    _, names = await clusters_in_namespace(Invocation.of_words(_line()), LONGEST)
     return [name for name in names if name.startswith(incomplete)]
 
 
-async def clusters_in_namespace(invocation: Invocation) -> tuple[str, list[str]]:
-    """Return the selected namespace and the sorted names of its clusters."""
+async def clusters_in_namespace(invocation: Invocation, seconds: float | None = None) -> tuple[str, list[str]]:
+    """Return the selected namespace and the sorted names of its clusters. Raises TimeoutError after ``seconds``."""
+    import asyncio
+
+    import pgherd.kube.plain_connection  # noqa: F401 - loading it on a busy machine must not use up the time
     from pgherd.kube.reader import Selection
     from pgherd.kube.resources import POSTGRESQLS
 
-    async with invocation.reading() as session:
+    async with asyncio.timeout(seconds), invocation.reading() as session:
         clusters = await session.kube.list(POSTGRESQLS.whole(), Selection(session.namespace))
     return session.namespace, sorted(str(cluster["metadata"]["name"]) for cluster in clusters)
 
