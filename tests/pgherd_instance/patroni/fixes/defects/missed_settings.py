@@ -23,7 +23,6 @@ from __future__ import annotations
 
 import copy
 import threading
-import time
 
 from harness import Setting, main, until
 from patroni.postgresql.misc import PostgresqlState
@@ -46,18 +45,18 @@ def a_pending_restart_is_forgotten(setting: Setting) -> bool:
     changed["parameters"]["max_connections"] = 60
     assert server.start()
     restart = threading.Thread(target=server.restart)
-    sleep, first_pid = time.sleep, server.is_running().pid
+    reload, first_pid = server.reload, server.is_running().pid
 
-    def restart_meanwhile(seconds: float) -> None:
-        """Make the reload's second last until the restart is complete, as it is on a quick machine."""
-        if seconds == 1 and threading.current_thread() is threading.main_thread():
-            time.sleep = sleep
-            restart.start()
-            until(lambda: getattr(server.is_running(), "pid", first_pid) != first_pid)
-            until(lambda: server.state == PostgresqlState.RUNNING)
-        sleep(seconds)
+    def restart_meanwhile() -> bool:
+        """Complete a restart before the reload reads its result, as a quick machine does within that second."""
+        server.reload = reload
+        is_signalled = reload()
+        restart.start()
+        until(lambda: getattr(server.is_running(), "pid", first_pid) != first_pid)
+        until(lambda: server.state == PostgresqlState.RUNNING)
+        return is_signalled
 
-    time.sleep = restart_meanwhile
+    server.reload = restart_meanwhile
     server.reload_config(changed)
     restart.join()
     assert server.query("SHOW max_connections") == [("100",)]
