@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
+import os
+import signal
+from collections.abc import Iterator
 from pathlib import Path
 
 from tests.pgherd_instance.pods import Pod, Pods, wait
@@ -10,6 +14,17 @@ from tests.pgherd_instance.pods import Pod, Pods, wait
 
 def wal_receiver(pod: Pod) -> int:
     return int(wait("the WAL receiver runs", lambda: pod.running("walreceiver"), pod).pop())
+
+
+@contextlib.contextmanager
+def without_wal(pod: Pod) -> Iterator[None]:
+    """Keep the WAL of the block from this replica. The block must end the primary."""
+    receiver = wal_receiver(pod)
+    os.kill(receiver, signal.SIGSTOP)
+    yield
+    # If it only continued, it could still read that WAL from its socket.
+    os.kill(receiver, signal.SIGTERM)
+    os.kill(receiver, signal.SIGCONT)
 
 
 def waits_for_copy(pod: Pod) -> str:

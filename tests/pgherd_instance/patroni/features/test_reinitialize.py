@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import os
 import shutil
 import signal
 
 import pytest
 
-from tests.pgherd_instance.members import give_up_diverged, two_members, waits_for_copy, wal_receiver
+from tests.pgherd_instance.members import give_up_diverged, two_members, waits_for_copy, without_wal
 from tests.pgherd_instance.pods import Pod, Pods, wait
 from tests.pgherd_instance.small_disks import small_disk
 
@@ -26,11 +25,9 @@ def test_two_independent_promotions(pods: Pods, parents: str) -> None:
     wait("the table is everywhere", lambda: second.sql("SELECT count(*) FROM rows") == "0", second)
 
     if parents == "different":
-        receiver = wal_receiver(second)
-        os.kill(receiver, signal.SIGSTOP)
-        first.sql("INSERT INTO rows VALUES ('first')")
-        first.end()
-        os.kill(receiver, signal.SIGCONT)
+        with without_wal(second):
+            first.sql("INSERT INTO rows VALUES ('first')")
+            first.end()
     else:
         first.signal(signal.SIGTERM)
         assert first.ended() == 0
@@ -64,13 +61,11 @@ def test_a_directory_that_pg_rewind_cannot_repair(pods: Pods) -> None:
         wait("the first leads", first.is_primary, first)
         second.start()
         wait("the second streams", second.is_streaming, first, second)
-        receiver = wal_receiver(second)
-        os.kill(receiver, signal.SIGSTOP)
-        first.sql("CREATE TABLE lost (id int)")
-        needed = first.data / "pg_wal" / first.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")
-        first.sql("SELECT pg_switch_wal()", "CHECKPOINT")
-        first.end()
-        os.kill(receiver, signal.SIGCONT)
+        with without_wal(second):
+            first.sql("CREATE TABLE lost (id int)")
+            needed = first.data / "pg_wal" / first.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")
+            first.sql("SELECT pg_switch_wal()", "CHECKPOINT")
+            first.end()
         needed.unlink()
 
         wait("the second leads", second.is_primary, second)

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import os
-import signal
 from pathlib import Path
 
 import pytest
 
 from pgherd_instance.patroni.fixes.interrupted_rewind import disable_if_damaged, store_fingerprint
-from tests.pgherd_instance.members import two_members, waits_for_copy, wal_receiver
+from tests.pgherd_instance.members import two_members, waits_for_copy, without_wal
 from tests.pgherd_instance.pods import Pod, Pods, wait
 
 ROWS = "SELECT string_agg(name, ',' ORDER BY name) FROM rows"
@@ -22,11 +20,9 @@ def diverged(pods: Pods, scope: str) -> tuple[Pod, Pod]:
     first, second = two_members(pods, scope, 18, KUBERNETES_USE_CONFIGMAPS="true")
     first.sql("CREATE TABLE rows AS SELECT 'before' AS name")
     wait("the row is everywhere", lambda: second.sql(ROWS) == "before", second)
-    receiver = wal_receiver(second)
-    os.kill(receiver, signal.SIGSTOP)
-    first.sql("CREATE TABLE lost (id int)")
-    first.end()
-    os.kill(receiver, signal.SIGCONT)
+    with without_wal(second):
+        first.sql("CREATE TABLE lost (id int)")
+        first.end()
     wait("the second leads", second.is_primary, second)
     second.sql("INSERT INTO rows VALUES ('later')")
     return first, second
