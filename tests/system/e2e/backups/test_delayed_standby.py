@@ -16,6 +16,7 @@ NOW = """SELECT to_char(clock_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24
 ROWS = "SELECT count(*) FROM orders"
 IS_DELAYING = "SELECT wait_event = 'RecoveryApplyDelay' FROM pg_stat_activity WHERE backend_type = 'startup'"
 IS_WITHHELD = "SELECT true FROM pg_stat_activity WHERE application_name = 'pgherd delayed fetch'"
+IS_BETWEEN_FETCHES = "SELECT true FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval'"
 NEXT_TRANSACTION = "SELECT txid_snapshot_xmax(txid_current_snapshot())"
 MAY_CONNECT = "SELECT has_database_privilege('standby', 'postgres', 'CONNECT')"
 IDLE = {"numberOfInstances": 1, "postgresql": {"version": "18", "parameters": {"autovacuum": "off"}}}
@@ -128,6 +129,7 @@ def test_a_drop_in_the_archive_waits_until_the_promotion(shared, new_cluster):
         eventually(lambda: standby.ask(f"SELECT pg_last_wal_replay_lsn() >= '{end}'"), "no commit is left to wait")
         standby.change(standby={"delay": "1h"})
         eventually(lambda: standby.ask("SHOW recovery_min_apply_delay") == "1h", "the delay applies")
+        eventually(lambda: standby.ask(IS_BETWEEN_FETCHES), "a fetch that began without the delay has ended")
 
         with source.connect() as session:
             session.execute("DROP DATABASE crm")
