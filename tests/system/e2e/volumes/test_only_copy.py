@@ -154,9 +154,14 @@ def test_volumes_stay_if_the_archive_has_lost_its_backup(place: Platform) -> Non
     cluster.wait_settled(members=1)
     wait_backed_up(cluster)
     write(cluster)
-    for sentinel in archive_of(place, cluster).glob("*/basebackups_005/*.json"):
+    (backups,) = archive_of(place, cluster).glob("*/basebackups_005")
+    mode = backups.stat().st_mode
+    for sentinel in backups.glob("*.json"):
         sentinel.unlink()
+    backups.chmod(0o555)  # the member could complete another backup before it stops
     delete_unasked(cluster)
+    backups.chmod(mode)
+    assert not list(backups.glob("*.json"))
     assert labeled(cluster) == 1
     cluster.create(**spec).wait_settled(members=1)
     assert cluster.ask(ROWS) == 500
