@@ -23,7 +23,7 @@ from pgherd.client.waiting import attempts
 from pgherd.fields.operation_kinds import PAUSE_IMPACT
 
 STARTS_WITHIN, PAUSE = 60.0, 1.0
-"""Timeout and polling interval, in seconds, for members to start after bad parameters are removed."""
+"""Timeout and polling interval, in seconds, for members to start."""
 
 
 async def restore(invocation: Invocation, name: str, at: str, request: OperationRequest, backup: str = "") -> None:
@@ -35,6 +35,8 @@ async def restore(invocation: Invocation, name: str, at: str, request: Operation
             timestamp = await restorable_in_place(session, name, timestamp)
             when = local_time(timestamp) if isinstance(timestamp, datetime) else "the end of the archive"
             arguments = restore_arguments(timestamp, backup)
+            if source["spec"]["postgresql"].get("parameters"):
+                await _wait_for_starts(session, name)
             _, left_out = await startable(session, source)
             checked = None
             # The restore begins with the same checks. They come first only for a question, or for an edit.
@@ -60,6 +62,18 @@ async def restore(invocation: Invocation, name: str, at: str, request: Operation
                 if left_out:
                     await _wait_for_primary(edit)
                 await perform(session, name, "Restore", arguments, results)
+
+
+async def _wait_for_starts(session: Session, name: str) -> None:
+    """Wait while new pods have not shown whether PostgreSQL starts with the manifest's parameters."""
+    is_announced = False
+    async for _ in attempts(STARTS_WITHIN, PAUSE):
+        rows = (await read_members(session, name)).rows
+        if any(row.healthy or row.trouble not in ("", "terminating") for row in rows):
+            return
+        if not is_announced:
+            output.note("waiting for a member to start, or to report why it cannot")
+            is_announced = True
 
 
 async def _wait_for_primary(edit: ManifestEdit) -> None:

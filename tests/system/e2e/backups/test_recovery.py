@@ -294,13 +294,9 @@ def test_a_restore_in_place_ends_if_git_brings_the_bad_parameter_back(archived: 
     def heal() -> None:
         archived.api.merge(f"{cluster.path}?fieldManager=argocd-controller", file)
 
-    def members() -> str:
-        return str(yaml.safe_load(pgherd(archived, "status", cluster.name, "-o", "yaml").stdout)["members"])
-
     pods = cluster.uids()
     heal()
-    eventually(lambda: cluster.uids() not in ({}, pods), "the edit has replaced the pod")
-    eventually(lambda: "no_such_library" in members(), "the new pod does not start either")
+    eventually(lambda: cluster.uids() != pods, "the pod is being replaced, so no member reports the parameter")
     with ThreadPoolExecutor() as threads:
         restore = threads.submit(pgherd, archived, "restore", cluster.name, "--in-place", "--yes", "--at", "latest")
         eventually(lambda: heal() or restore.done(), "the command ends")
