@@ -47,10 +47,16 @@ SCRIPTS: Mapping[str, str] = {
     "job.sh": "job",
 }
 RESTORE = "restore_command.sh"
-FETCH = """grep -qs ^recovery_min_apply_delay postgresql.conf &&
-    exec {python} -m pgherd_instance delayed-fetch "$@"
-exec {python} -m pgarchive wal-fetch "$@\""""
-"""PostgreSQL runs it in the data directory. A server without a delay does not wait for the import of a driver."""
+FETCH = """has_delay() {{ grep -qs ^recovery_min_apply_delay postgresql.conf; }}
+if ! has_delay; then
+    {python} -m pgarchive wal-fetch "$@" || exit
+    has_delay || exit 0
+fi
+exec {python} -m pgherd_instance delayed-fetch "$@\""""
+"""PostgreSQL runs it in the data directory. A server without a delay does not wait for the import of a driver.
+
+It looks for the delay again after the fetch, which may have found a file that was archived after the delay was set.
+"""
 ENVDIR = """for file in "$1"/*; do IFS= read -r value < "$file"; export "${file##*/}=$value"; done
 shift; exec "$@\""""
 """A minimal ``envdir``: exports the variables in a directory, then runs a command."""

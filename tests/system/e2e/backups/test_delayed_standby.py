@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 import base64
+import contextlib
+import re
+import signal
+import time
 
 import pytest
 
-from tests.support.platform.platforms import eventually
+from tests.support.host.polling import PATIENCE
+from tests.support.platform.platforms import eventually, signal_all
 from tests.support.stores.object_stores import Servers
 from tests.system.e2e.commands import command, done, pgherd
 
@@ -16,7 +21,6 @@ NOW = """SELECT to_char(clock_timestamp() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24
 ROWS = "SELECT count(*) FROM orders"
 IS_DELAYING = "SELECT wait_event = 'RecoveryApplyDelay' FROM pg_stat_activity WHERE backend_type = 'startup'"
 IS_WITHHELD = "SELECT true FROM pg_stat_activity WHERE application_name = 'pgherd delayed fetch'"
-IS_BETWEEN_FETCHES = "SELECT true FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval'"
 NEXT_TRANSACTION = "SELECT txid_snapshot_xmax(txid_current_snapshot())"
 MAY_CONNECT = "SELECT has_database_privilege('standby', 'postgres', 'CONNECT')"
 IDLE = {"numberOfInstances": 1, "postgresql": {"version": "18", "parameters": {"autovacuum": "off"}}}
@@ -103,6 +107,21 @@ def test_a_database_of_an_idle_source_outlasts_its_drop(new_cluster):
     assert standby.ask("SELECT true", database="crm")
 
 
+@contextlib.contextmanager
+def suspended_fetch(place, pod):
+    """Suspend the next fetch of a WAL file at its start, as a slow store would."""
+    deadline, fetches = time.monotonic() + PATIENCE, []
+    while not fetches:  # a fetch is shorter than the pauses of `eventually`
+        assert time.monotonic() < deadline, f"{pod} fetches no WAL"
+        fetches = [pid for pid, line in place.pids(pod).items() if re.search(r"wal-fetch.[0-9A-F]{24}", line)]
+    signal_all(fetches, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        signal_all(fetches, signal.SIGCONT)
+
+
+@pytest.mark.needs("processes")
 def test_a_drop_in_the_archive_waits_until_the_promotion(shared, new_cluster):
     with Servers(shared.own_address) as servers:
         variables = servers.variables("s3", "source")
@@ -127,13 +146,14 @@ def test_a_drop_in_the_archive_waits_until_the_promotion(shared, new_cluster):
             session.execute("CHECKPOINT")
             ((end,),) = session.execute("SELECT pg_switch_wal()::text")
         eventually(lambda: standby.ask(f"SELECT pg_last_wal_replay_lsn() >= '{end}'"), "no commit is left to wait")
-        standby.change(standby={"delay": "1h"})
-        eventually(lambda: standby.ask("SHOW recovery_min_apply_delay") == "1h", "the delay applies")
-        eventually(lambda: standby.ask(IS_BETWEEN_FETCHES), "a fetch that began without the delay has ended")
-
-        with source.connect() as session:
-            session.execute("DROP DATABASE crm")
-            session.execute("SELECT pg_switch_wal()")
+        with suspended_fetch(shared, f"{standby.name}-0"):
+            standby.change(standby={"delay": "1h"})
+            eventually(lambda: standby.ask("SHOW recovery_min_apply_delay") == "1h", "the delay applies")
+            with source.connect() as session:
+                session.execute("DROP DATABASE crm")
+                ((last,),) = session.execute("SELECT pg_walfile_name(pg_switch_wal())")
+            is_archived = f"SELECT last_archived_wal >= '{last}' FROM pg_stat_archiver"
+            eventually(lambda: source.ask(is_archived), "the drop is archived")
         eventually(lambda: standby.ask(IS_WITHHELD), "the file with the drop waits")
         assert standby.ask(exists) == 1
 
