@@ -51,7 +51,7 @@ def test_the_rows_of_an_incomplete_wal_file_survive(fails_over):
             eventually(lambda: not cluster.children("persistentvolumeclaims"), "the volumes are gone")
 
         advice = done(place, "backups", cluster.name, "--deleted").partition("the latest data: pgherd ")[2]
-        done(place, *advice.split(), "--as", "acid-found", "--yes")
+        done(place, *advice.splitlines()[0].split(), "--as", "acid-found", "--yes")
         restored = Cluster(place.api, "acid-found")
         restored.wait_settled(members=1)
         found = set(restored.ask("SELECT array_agg(number) FROM written"))
