@@ -15,24 +15,26 @@ FIRST_COPY = "The first copy to the second store is in progress"
 FIRST_IS_SOUND = "The first archive is not affected"
 
 
-def with_copy(sound: DerivedCondition, archive: Archive, observed: Observed, was: str) -> DerivedCondition:
-    """Complete BackedUp for backups without a known fault. ``was`` is the message of a stored CopyBehind."""
+def with_copy(first: DerivedCondition, archive: Archive, observed: Observed, was: str) -> DerivedCondition:
+    """Complete the BackedUp of the ``first`` archive. ``was`` is the message of a stored CopyBehind."""
     copy = archive.copy
-    if sound.status is None:
-        # While the first store is unreachable, the user needs to know how far the copy reaches.
-        return replace(sound, message=f"{sound.message}. {_problem(copy) or _state(copy)}") if copy else sound
+    if not first.status:
+        # While the first store fails, the user needs to know how far the copy reaches.
+        if copy is None or first.reason in (Reason.ARCHIVE_OFF, Reason.NO_BACKUP):
+            return first
+        return replace(first, message=f"{first.message}. {_problem(copy) or _state(copy)}")
     if copy is None:
         problem = _ignored(observed)
     elif was and not (copy.late or copy.broken or copy.problem or copy.within or copy.files):
         # A known problem lasts until a new leader has reached the copy.
-        return replace(sound, status=False, reason=Reason.COPY_BEHIND, message=was)
+        return replace(first, status=False, reason=Reason.COPY_BEHIND, message=was)
     else:
         problem = _problem(copy)
     if problem:
         is_first_in_doubt = archive.problem or archive.unconfirmed or archive.behind
         message = problem if is_first_in_doubt else f"{problem}. {FIRST_IS_SOUND}"
-        return replace(sound, status=False, reason=Reason.COPY_BEHIND, message=message)
-    return replace(sound, message=f"{sound.message}. {_state(copy)}") if copy else sound
+        return replace(first, status=False, reason=Reason.COPY_BEHIND, message=message)
+    return replace(first, message=f"{first.message}. {_state(copy)}") if copy else first
 
 
 def _problem(copy: ArchiveCopy) -> str:

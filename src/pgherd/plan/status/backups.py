@@ -50,9 +50,8 @@ def archive_conditions(observed: Observed, previous: StoredStatus) -> Sequence[D
     if archive is None:
         return ()
     backed_up = _backed_up(archive, observed.named.secret_without_key)
-    if backed_up.status is not False:
-        stored = (one for one in previous.get("conditions") or () if one.get("reason") == Reason.COPY_BEHIND)
-        backed_up = with_copy(backed_up, archive, observed, next((one.get("message", "") for one in stored), ""))
+    stored = (one for one in previous.get("conditions") or () if one.get("reason") == Reason.COPY_BEHIND)
+    backed_up = with_copy(backed_up, archive, observed, next((one.get("message", "") for one in stored), ""))
     return _archiving(archive, _fills(observed), previous), backed_up
 
 

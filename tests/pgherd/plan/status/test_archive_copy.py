@@ -66,6 +66,12 @@ def test_problems_of_the_first_archive_take_precedence() -> None:
     assert backed_up(leader(LATE, broken="a gap")).startswith("False NotRestorable")
 
 
+def test_a_failed_backup_does_not_hide_the_copy() -> None:
+    said = backed_up(leader({"since": SINCE, "within": 30}, unsaved="403 AccessDenied"))
+    assert said.startswith("False BackupFailed: 403 AccessDenied")
+    assert said.endswith(f"The copy reaches from {SINCE} to less than 30 s ago")
+
+
 def test_an_unreachable_first_store_does_not_hide_the_copy() -> None:
     outage, current = {"problem": "no answer", "failing": BEHIND}, {"since": SINCE, "within": 30}
     problem = f"spec.backup.copy may lack the commits since {BEHIND}: 403 AccessDenied"
