@@ -212,3 +212,49 @@ def test_new_clients_get_what_a_direct_login_would_get_now(server: Server, pod: 
         admin.execute("REVOKE shop FROM helper; ALTER ROLE helper RESET role")
         admin.execute("ALTER ROLE helper SET TimeZone = 'Asia/Tokyo'")
         eventually(lambda: login() == ("helper", "Asia/Tokyo"), "the earlier login has ended")
+
+
+SLOW_LOGIN = """
+CREATE ROLE slow LOGIN PASSWORD 'of shop';
+CREATE FUNCTION dawdle() RETURNS event_trigger LANGUAGE plpgsql AS $$
+BEGIN IF session_user = 'slow' THEN PERFORM pg_advisory_xact_lock_shared(7); END IF; END $$;
+CREATE EVENT TRIGGER dawdle ON login EXECUTE FUNCTION dawdle();
+SELECT pg_advisory_lock(7)
+"""
+
+
+def test_a_changed_role_aborts_no_login_of_another(server: Server, pod: Pod) -> None:
+    def login(user: str) -> object:
+        with pod.connect(user) as client:
+            return value(client, "SELECT current_user")
+
+    def wait_for_comparison() -> None:
+        now = value(admin, "SELECT now()::text")
+        has_asked = f"SELECT count(*) FROM pg_stat_activity WHERE {WATCHING} AND query_start > '{now}'"
+        eventually(lambda: value(admin, has_asked), "the pod has asked again")
+
+    address = {"host": server.host, "port": server.port, "password": SUPERUSER_PASSWORD.reveal()}
+    waiting = "SELECT array_agg(pid) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
+    with (
+        psycopg.connect(user="postgres", autocommit=True, **address) as admin,
+        ThreadPoolExecutor() as threads,
+        pod.connect() as busy,
+        busy.transaction(),  # the pod watches only while it has a server connection
+    ):
+        admin.execute(SLOW_LOGIN)
+        try:
+            wait_for_comparison()
+            wait_for_comparison()
+            first = threads.submit(login, "slow")
+            backends = eventually(lambda: value(admin, waiting), "the server login is under way")
+            admin.execute("ALTER ROLE retired SET work_mem = '5MB'")
+            wait_for_comparison()
+            wait_for_comparison()
+            second = threads.submit(login, "slow")
+            wait_for_comparison()
+            assert value(admin, waiting) == backends, "PgBouncer has not begun another login"
+        finally:
+            admin.execute("SELECT pg_advisory_unlock(7)")
+            admin.execute("DROP FUNCTION dawdle CASCADE")
+        assert first.result() == second.result() == "slow"
+        admin.execute("DROP ROLE slow")
