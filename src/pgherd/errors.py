@@ -147,6 +147,11 @@ class JobError(PgherdError):
 class UnknownJob(JobError):
     """The pod's image does not know this kind of request."""
 
+    @classmethod
+    def of(cls, pod: object, kind: str) -> UnknownJob:
+        problem = f"the image of {pod} does not know the request {kind}"
+        return cls(f"{problem}. To fix: use pgherd's image of this release")
+
 
 class CloudError(PgherdError):
     """A cloud provider refused, cannot be asked, or does not know the volume."""

@@ -6,12 +6,11 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterable, AsyncIterator, Callable
 from dataclasses import dataclass
-from typing import Any
 
 import msgspec
 
 import pgjobs
-from pgherd.errors import JobError, PgherdError, UnknownJob, Unreachable
+from pgherd.errors import JobError, PgherdError, Unreachable
 from pgherd.kube.conversation import Conversation
 from pgjobs.dumps.protocol import END, HEARTBEAT, LENGTH, DumpArguments, DumpNotes, LoadArguments, LoadState, frame
 from pgjobs.masking.protocol import MaskedDump
@@ -48,12 +47,12 @@ class Loaded:
 
 async def begin_dump(pod: Conversation, arguments: DumpArguments) -> DumpNotes:
     """Ask for the dump, which :func:`dump` then reads. Raises PgherdError."""
-    return msgspec.convert(await _begin(pod, pgjobs.Request.of(pgjobs.DUMP, arguments)) or {}, DumpNotes)
+    return msgspec.convert(await pod.ask(pgjobs.Request.of(pgjobs.DUMP, arguments), timeout=SILENCE) or {}, DumpNotes)
 
 
 async def begin_masked_dump(pod: Conversation, arguments: MaskedDump) -> DumpNotes:
     """Like :func:`begin_dump`. The pod refuses before the first row if a column has no rule."""
-    return msgspec.convert(await _begin(pod, pgjobs.Request.of(pgjobs.DUMP_MASKED, arguments)), DumpNotes)
+    return msgspec.convert(await pod.ask(pgjobs.Request.of(pgjobs.DUMP_MASKED, arguments), timeout=SILENCE), DumpNotes)
 
 
 async def dump(pod: Conversation) -> AsyncIterator[bytes]:
@@ -68,7 +67,7 @@ async def load(
 ) -> LoadState:
     """Load the file, and return the result. Raises PgherdError, which says whether the database may have changed."""
     try:
-        await _begin(pod, pgjobs.Request.of(pgjobs.LOAD, arguments))
+        await pod.ask(pgjobs.Request.of(pgjobs.LOAD, arguments), timeout=SILENCE)
         await _until_ready(pod, content, show)
     except (JobError, Unreachable) as error:
         raise type(error)(f"nothing was loaded: {error}") from None
@@ -78,13 +77,6 @@ async def load(
     except (PgherdError, ConnectionError) as error:
         problem = f"the commit was not confirmed, so either all or nothing is loaded: {error}"
         raise PgherdError(f"{problem}. To fix: check the tables before you load again") from None
-
-
-async def _begin(pod: Conversation, request: pgjobs.Request) -> Any:
-    try:
-        return await pod.ask(request, timeout=SILENCE)
-    except UnknownJob as error:
-        raise UnknownJob(f"{error}. To fix: use pgherd's image of this release") from None
 
 
 async def _until_ready(pod: Conversation, content: AsyncIterable[bytes], show: Callable[[LoadState], None]) -> None:

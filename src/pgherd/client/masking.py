@@ -8,7 +8,6 @@ from typing import Any
 import msgspec
 
 from pgherd.client.objects import Object
-from pgherd.errors import UnknownJob
 from pgherd.kube import jobs
 from pgherd.kube.client import Kube
 from pgherd.kube.resources import Ref
@@ -41,10 +40,5 @@ def rules_of(cluster: Object, database: str) -> Masking:
 
 async def review(kube: Kube, primary: Ref[Any], masking: Masking) -> MaskingReview:
     """Raises PgherdError."""
-    try:
-        found = msgspec.convert(
-            await jobs.submit(kube, primary, masking.as_query(), timeout=TIMEOUT, reads=True), Survey
-        )
-    except UnknownJob as error:
-        raise UnknownJob(f"{error}. To fix: use pgherd's image of this release") from None
+    found = msgspec.convert(await jobs.submit(kube, primary, masking.as_query(), timeout=TIMEOUT, reads=True), Survey)
     return MaskingReview(masking.database, found.obstacles, found.draft, found.size, found.omitted, masking.tables)

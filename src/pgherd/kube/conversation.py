@@ -48,7 +48,7 @@ class Conversation:
             await self._receive()
         answer = msgspec.json.decode(await self.read(end + 1), type=Answer)
         if answer.error:
-            raise (UnknownJob if answer.is_unknown else JobError)(answer.error)
+            raise UnknownJob.of(self._pod, self._kind) if answer.is_unknown else JobError(answer.error)
         return answer.result
 
     async def read(self, size: int) -> bytes:
@@ -62,7 +62,7 @@ class Conversation:
     async def _receive(self) -> None:
         status = self._process.exit_code
         if status == NOT_FOUND:
-            raise UnknownJob(f"the image of {self._pod} does not know the request {self._kind}")
+            raise UnknownJob.of(self._pod, self._kind)
         if status is not None:
             last = self._errors.decode(errors="replace").strip().rpartition("\n")[2]
             raise JobError(f"the program in {self._pod} exited with status {status}{last and ': '}{last}")

@@ -38,10 +38,10 @@ async def submit(
         answer = msgspec.json.decode(_last_line(done.stdout), type=Answer)
     except msgspec.MsgspecError:
         if done.exit_code == NOT_FOUND:
-            raise UnknownJob(f"the image of {pod} does not know the request {request.kind}") from None
+            raise UnknownJob.of(pod, request.kind) from None
         raise JobError(_last_line(done.stderr) or f"{request.kind} exited with status {done.exit_code}") from None
     if answer.error:
-        raise (UnknownJob if answer.is_unknown else JobError)(answer.error)
+        raise UnknownJob.of(pod, request.kind) if answer.is_unknown else JobError(answer.error)
     return answer.result
 
 

@@ -19,7 +19,7 @@ from pgherd.cli.migration.commits.relay import Relay
 from pgherd.cli.migration.retries import CHECK_FIRST, Aftermath
 from pgherd.client.failover_strings import PORT
 from pgherd.client.session import Session
-from pgherd.errors import PgherdError, UnknownJob
+from pgherd.errors import PgherdError
 from pgherd.kube.conversation import Conversation
 from pgherd.kube.port_forward import forward
 from pgherd.kube.resources import Ref
@@ -154,11 +154,8 @@ async def open_tunnel(
     session: Session, pod: Ref[Any], conversation: Conversation, first: Request, settings: MigrationSettings
 ) -> AsyncIterator[Tunnel]:
     """Begin the conversation, and open a tunnel with its login. Raises PgherdError if that login does not work."""
-    try:
-        request = Request.of(first.kind, settings, id=first.id, goal=Goal.SWITCH)
-        login = msgspec.convert(await conversation.ask(request, timeout=120), Login)
-    except UnknownJob as error:
-        raise UnknownJob(f"{error}. To fix: use pgherd's image of this release") from None
+    request = Request.of(first.kind, settings, id=first.id, goal=Goal.SWITCH)
+    login = msgspec.convert(await conversation.ask(request, timeout=120), Login)
     tunnel = Tunnel(session, pod, login, settings.database)
     listener = socket.create_server((HOST, 0))
     tunnel.port = listener.getsockname()[1]

@@ -187,7 +187,7 @@ def test_a_reader_an_outdated_page_an_old_pod_and_a_cancellation(
     (script,) = place.home.glob("pods/*/postgres/scripts/job.sh")
     hidden = script.rename(script.with_suffix(".hidden"))
     page.reload()
-    shows(page, "#problem", "acid-shop-0 does not know the request")
+    shows(page, "#problem", "acid-shop-0 does not know the request read-transfer. To fix:")
     hidden.rename(script)
 
     page.get_by_role("link", name="Switch…").click()
