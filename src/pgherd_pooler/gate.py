@@ -49,7 +49,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 from pgherd_pooler.configuration import SettingError, flag, keeps_sessions
 from pgherd_pooler.listener import Listener
-from pgherd_pooler.pgbouncer import WRITABLE, PgBouncer
+from pgherd_pooler.pgbouncer import WRITABLE, PgBouncer, until_answered
 from pgherd_pooler.server import START_TIME, SYSTEM_IDENTIFIER, Answer, State
 from pgherd_pooler.trial import Trial
 
@@ -82,7 +82,7 @@ class Gate:
 
     def prepare(self) -> None:
         """Spare the next pause its wait for PgBouncer to close the idle server connections."""
-        undo = threading.Timer(PREPARED_FOR, _until_answered, [self.pgbouncer.trust_idle_connections])
+        undo = threading.Timer(PREPARED_FOR, until_answered, [self.pgbouncer.trust_idle_connections])
         undo.daemon = True
         undo.start()
         with contextlib.suppress(OSError):
@@ -177,18 +177,9 @@ class Gate:
             self._opens = None
             if self.pgbouncer.resolver is not None:
                 self.pgbouncer.resolver.release(check)
-            _until_answered(self.pgbouncer.keep_server_connections)
+            until_answered(self.pgbouncer.keep_server_connections)
             if self.pgbouncer.resolver is None:
                 self.pgbouncer.send(signal.SIGUSR2)
-
-
-def _until_answered(command: Callable[[], None]) -> None:
-    """Repeat a command that undoes another. A PgBouncer that does not answer may just be busy."""
-    while True:
-        with contextlib.suppress(OSError):
-            command()
-            return
-        time.sleep(POLL_INTERVAL)
 
 
 def serve(gate: Gate, address: tuple[str, int], password: str) -> Listener:

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 
@@ -46,6 +47,8 @@ CHANGEABLE = (
 """Variables that the operator can change while PgBouncer runs."""
 DEFAULTS = {"server_idle_timeout": 600, "server_check_delay": 30}
 """PgBouncer's own values of the settings that we change for a while."""
+LONGEST_LOGIN = 10.0
+"""Seconds for which a renewal waits for a server login. One that hangs must not keep a revoked privilege in use."""
 
 
 class PgBouncer:
@@ -136,6 +139,22 @@ class PgBouncer:
     def keep_server_connections(self) -> None:
         self._set("server_lifetime", self._configured("server_lifetime"))
 
+    def renew_server_connections(self) -> None:
+        """Replace each server connection once its client has finished, and forget what the logins have reported.
+
+        ``RECONNECT`` aborts a login that is under way, and PgBouncer then rejects that pool's clients for a second. So
+        the logins finish first, while a limit of one connection keeps each database in use from beginning another.
+        """
+        try:
+            self._set("max_db_connections", 1)
+            deadline = time.monotonic() + LONGEST_LOGIN
+            while any(pool["sv_login"] != "0" for pool in self.rows("POOLS")) and time.monotonic() < deadline:
+                time.sleep(0.01)
+            for socket in self.sockets:
+                console.run(socket, self.port, "RECONNECT")
+        finally:
+            until_answered(lambda: self._set("max_db_connections", self._configured("max_db_connections")))
+
     def distrust_idle_connections(self) -> None:
         """Test each idle connection before a client gets it. PgBouncer then lists it as ``used``."""
         self._set("server_check_delay", 0)
@@ -195,3 +214,12 @@ def _can_wait(environment: Mapping[str, str]) -> bool:
     if not (supported := resolver.is_supported(version.stdout)):
         sys.stderr.write("pooler: clients get errors during a failover, because PgBouncer lacks c-ares 1.22 or newer\n")
     return supported
+
+
+def until_answered(command: Callable[[], None]) -> None:
+    """Repeat a command that undoes another. A PgBouncer that does not answer may just be busy."""
+    while True:
+        with contextlib.suppress(OSError):
+            command()
+            return
+        time.sleep(0.05)

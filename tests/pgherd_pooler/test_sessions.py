@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import subprocess
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from typing import Any
 
@@ -208,7 +208,8 @@ def test_new_clients_get_what_a_direct_login_would_get_now(server: Server, pod: 
         admin.execute("DROP ROLE IF EXISTS helper; CREATE ROLE helper LOGIN PASSWORD 'of shop' IN ROLE shop")
         admin.execute("ALTER ROLE helper SET role = shop; ALTER ROLE helper SET TimeZone = 'Europe/Oslo'")
         assert login() == ("shop", "Europe/Oslo")
-        eventually(lambda: value(admin, f"SELECT count(*) FROM pg_stat_activity WHERE {WATCHING}"), "the pod watches")
+        watching = f"SELECT count(*) FROM pg_stat_activity WHERE {WATCHING}"
+        eventually(lambda: login() == ("shop", "Europe/Oslo") and value(admin, watching), "the pod watches")
         admin.execute("REVOKE shop FROM helper; ALTER ROLE helper RESET role")
         admin.execute("ALTER ROLE helper SET TimeZone = 'Asia/Tokyo'")
         eventually(lambda: login() == ("helper", "Asia/Tokyo"), "the earlier login has ended")
@@ -245,16 +246,14 @@ def test_a_changed_role_aborts_no_login_of_another(server: Server, pod: Pod) -> 
         try:
             wait_for_comparison()
             wait_for_comparison()
-            first = threads.submit(login, "slow")
+            client = threads.submit(login, "slow")
             backends = eventually(lambda: value(admin, waiting), "the server login is under way")
             admin.execute("ALTER ROLE retired SET work_mem = '5MB'")
             wait_for_comparison()
-            wait_for_comparison()
-            second = threads.submit(login, "slow")
-            wait_for_comparison()
-            assert value(admin, waiting) == backends, "PgBouncer has not begun another login"
+            assert not wait([client], timeout=3).done  # PgBouncer would repeat an aborted login after a second
+            assert value(admin, waiting) == backends
         finally:
             admin.execute("SELECT pg_advisory_unlock(7)")
             admin.execute("DROP FUNCTION dawdle CASCADE")
-        assert first.result() == second.result() == "slow"
+        assert client.result() == "slow"
         admin.execute("DROP ROLE slow")
