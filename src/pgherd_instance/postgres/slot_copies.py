@@ -1,4 +1,4 @@
-"""Copies logical slots from the primary to a replica that is about to take over, and keeps them at its position.
+"""Copies logical slots from the primary to a replica, and keeps those of clients at its position before a switchover.
 
 A slot cannot be created at an earlier position, so the replica gets its state file during a restart. It also gets the
 older WAL, and the snapshots without which decoding would skip the transactions that were open at the slot's position.
@@ -44,6 +44,11 @@ _ROOM = """
 SELECT current_setting('wal_level') = 'logical' AND count(*) + %s <= current_setting('max_replication_slots')::int
 FROM pg_replication_slots WHERE NOT temporary AND slot_name <> ALL (%s)
 """
+_DECLARABLE = """
+SELECT slot_name::text, database::text, plugin::text FROM pg_replication_slots AS s
+WHERE slot_name = ANY (%s) AND restart_lsn IS NOT NULL AND confirmed_flush_lsn IS NOT NULL AND NOT pg_is_in_recovery()
+    AND to_jsonb(s) ->> 'failover' IS DISTINCT FROM 'true'
+"""
 _KEEP_WAL = "SELECT (lsn - '0/0')::bigint FROM pg_create_physical_replication_slot(%s, true)"
 _DROP = "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = %s"
 _SEGMENT_SIZE = "SELECT pg_size_bytes(current_setting('wal_segment_size'))"
@@ -75,11 +80,20 @@ class SlotCopies:
             self._copied.remove(name)
         if missing := self._missing(slots):
             self._copy(missing)
+            self._copied.update(missing)
         for name, copy in self._read().items():
             if name in self._copied & slots.keys() and not copy.synced and not copy.has_reached(slots[name].confirmed):
                 position = format_lsn(slots[name].confirmed or 0)
                 self._local(copy.database).execute("SELECT pg_replication_slot_advance(%s, %s)", (name, position))
         return present.keys()
+
+    def copy_declared(self, declared: Mapping[str, Mapping[str, str]]) -> list[str]:
+        """Copy the slots that the primary has as they are declared, and return their names. Patroni advances them."""
+        rows = self._primary.execute(_DECLARABLE, (list(declared),)).fetchall()
+        wanted = {(name, one.get("database"), one.get("plugin")) for name, one in declared.items()}
+        if names := sorted(row[0] for row in rows if row in wanted):
+            self._copy(names)
+        return names
 
     def _local(self, database: str = "postgres") -> sessions.Session:
         if database not in self._sessions:
@@ -120,7 +134,6 @@ class SlotCopies:
             self._restart(lambda: self._install(names))
         finally:
             delete_scratch(self._staging)
-        self._copied.update(names)
 
     def _stage(self, names: list[str], kept_from: int) -> None:
         """Fetch the files. The replica has the WAL from ``kept_from`` on."""

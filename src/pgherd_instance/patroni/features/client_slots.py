@@ -33,6 +33,14 @@ _SETTINGS = """
 SELECT pg_catalog.current_setting('wal_level') = 'logical', pg_catalog.pg_is_in_recovery(),
        pg_catalog.current_setting('sync_replication_slots', true) IS NOT DISTINCT FROM 'on'
 """
+_FIRST_FILES = """
+SELECT slot_name::text, pg_catalog.upper(pg_catalog.lpad(pg_catalog.to_hex(start >> 32), 8, '0')
+    || pg_catalog.lpad(pg_catalog.to_hex((start & 4294967295) / size), 8, '0'))
+FROM pg_catalog.pg_replication_slots, CAST(pg_catalog.pg_wal_lsn_diff(restart_lsn, '0/0') AS bigint) AS start,
+    pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size')) AS size
+WHERE slot_type = 'logical' AND restart_lsn IS NOT NULL
+"""
+"""The name of the first WAL file that each logical slot needs, without its timeline."""
 
 
 class ClientSlots:
@@ -45,6 +53,8 @@ class ClientSlots:
         """Declared slots. Patroni may be copying one, so that it cannot be marked yet."""
         self._goals: dict[str, tuple[int, float]] = {}
         """Name of a slot → a position that the primary has published, and when this member first lacked it."""
+        self._copied_again: set[str] = set()
+        """Declared slots that lacked their WAL. One attempt is enough, because the primary may lack it too."""
 
     def tags(self, _ha: Any) -> dict[str, Any]:
         return {TAG: {CURRENT: self._current}} if self._is_logical else {}
@@ -85,7 +95,12 @@ class ClientSlots:
         slots = logical_slots.by_name(server.query(logical_slots.QUERY, retry=False) if is_read else ())
         declared = set(global_config.permanent_slots)
         if is_replica:
-            self._current = self._current_copies(slots, ha.cluster.slots, declared, synchronizes=synchronizes)
+            without_wal = _without_wal(server, data) if slots else set()
+            current = self._current_copies(slots, ha.cluster.slots, declared, synchronizes=synchronizes)
+            self._current = [name for name in current if name not in without_wal]
+            if (again := without_wal & declared - self._copied_again) and not ha.is_paused():
+                self._copied_again |= again
+                HANDOVER.copy_declared(ha, again)
         elif ha.is_leader() and server.role == PostgresqlRole.PRIMARY:
             self.of_primary = slots
         if ha._async_executor.busy:
@@ -116,6 +131,12 @@ class ClientSlots:
             if is_advanced and slot.is_usable and now < self._goals[name][1] + CATCHES_UP_WITHIN:
                 current.append(name)
         return current
+
+
+def _without_wal(server: Any, data: Path) -> set[str]:
+    """Return the slots whose first WAL file is missing. PostgreSQL still calls such a copy reserved."""
+    files = {file.name[8:] for file in (data / "pg_wal").iterdir()}
+    return {name for name, file in server.query(_FIRST_FILES, retry=False) if file not in files}
 
 
 def _drop_stale(ha: Any, data: Path, names: list[str]) -> None:

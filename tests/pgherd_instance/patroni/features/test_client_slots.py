@@ -145,3 +145,27 @@ def test_a_failover_slot_follows_each_change_of_the_primary(pods: Pods) -> None:
     wait("it withdraws the claim", lambda: copies(second) == ["feed"], *both)
     for pod in both:
         pod.end()
+
+
+def test_a_declared_slot_that_is_older_than_the_replica_survives_a_failover(pods: Pods) -> None:
+    """The replica's data begins after the slot's position. A copy of 0.4.0 lacked the WAL in between."""
+    dcs = {**DCS, "slots": {"feed": DECLARED}, "postgresql": {"parameters": {"wal_level": "logical"}}}
+    configuration = json.dumps({"postgresql": {}, "bootstrap": {"initdb": INITDB, "dcs": dcs}})
+    first, second = both = [pods.make(f"older-slot-{n}", 18, SPILO_CONFIGURATION=configuration) for n in (0, 1)]
+    first.start()
+    wait("it has the declared slot", lambda: first.is_primary() and first.sql(SLOTS) == "feed", first)
+    first.sql("CREATE TABLE orders (id int)", "INSERT INTO orders VALUES (1)")
+    name = first.sql("SELECT pg_walfile_name(restart_lsn) FROM pg_replication_slots WHERE slot_name = 'feed'")
+    needed = second.data / "pg_wal" / name
+    first.sql("SELECT pg_switch_wal()", "INSERT INTO orders VALUES (2)")
+    second.start()
+    wait("the replica has a copy", lambda: copies(second) == ["feed"], *both)
+    assert needed.exists()
+
+    needed.unlink()
+    wait("it copies the slot again", lambda: needed.exists() and second.is_streaming(), *both)
+    wait("the copy is current", lambda: copies(second) == ["feed"], *both)
+    first.signal(signal.SIGTERM)
+    wait("the second leads", second.is_primary, second)
+    second.sql("INSERT INTO orders VALUES (3)")
+    assert consume(second, "feed") == [1, 2, 3]
