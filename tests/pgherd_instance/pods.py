@@ -170,7 +170,13 @@ class Pod:
 
     def configure(self, patch: Mapping[str, Any]) -> None:
         """Change Patroni's dynamic configuration."""
-        assert self.steer("PATCH", "/config", patch, password=self.api_password) == 200
+
+        def is_stored() -> bool:
+            status = self.steer("PATCH", "/config", patch, password=self.api_password)
+            assert status in (200, 409)  # a member also writes its records there
+            return status == 200
+
+        wait("the configuration is stored", is_stored, self)
 
     @property
     def api_password(self) -> str:
