@@ -220,7 +220,8 @@ def test_0_3_reads_the_same_options(at: Audited, tmp_path: Path) -> None:
 
     released = f"PYTHONPATH={installed(VERSION_0_3)}"
     ours, theirs = shown(""), shown(released)
-    assert theirs.items() <= ours.items()
+    changed = {path for (name, path), value in theirs.items() if ours[name, path] != value}
+    assert changed == {"patroni.enable_patroni_failsafe_mode", "enable_server_certificates"}, "as in the changelog"
     guide.run(f"{released} {sys.executable} -m pgherd.cli crd | kubectl apply --server-side --force-conflicts -f -")
     empty = CONFIGURATION.replace(RELEASE, "empty")
     eventually(lambda: "docker_image" in at.server.call("GET", empty).body["configuration"], "0.3.0's CRD is served")

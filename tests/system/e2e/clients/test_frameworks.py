@@ -120,7 +120,9 @@ def test_frameworks_log_in_with_a_client_certificate(clusters, tmp_path):
 def test_debezium_misses_no_row_in_a_switchover_and_a_failover(shared, new_cluster, tmp_path):
     page = (DOCS / "debezium.md").read_text()
     spec, settings = (re.findall(rf"```{kind}\n(.*?)```", page, re.DOTALL)[0] for kind in ("yaml", "properties"))
-    cluster = new_cluster().create(**yaml.safe_load(spec)["spec"])
+    spec = yaml.safe_load(spec)["spec"]
+    spec["patroni"]["synchronous_mode"] = True  # the default, except in the tests' manifests
+    cluster = new_cluster().create(**spec)
     cluster.wait_settled(members=2)
     eventually(lambda: cluster.condition("ReplicationSlots").get("status") == "True", "the slot exists")
     engine = {
