@@ -6,6 +6,7 @@ start stay unknown, and the forecast reports them.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
@@ -115,8 +116,10 @@ class World:
         self.set_instances(map(change, self.observed.instances))
 
     def set_instances(self, instances: Iterable[Instance]) -> None:
-        """Replace the instances. Patroni's member list follows, unless Patroni was unreachable."""
+        """Replace the instances. Their streams follow, and so does Patroni's member list if it was reachable."""
         found = tuple(sorted(instances, key=lambda instance: instance.ordinal))
+        if gone := {one.name for one in self.observed.instances} - {one.name for one in found}:
+            found = tuple(_without_streams(one, gone) for one in found)
         patroni = self.observed.patroni
         if isinstance(patroni, PatroniCluster):
             members = tuple(instance.member for instance in found if instance.member is not None)
@@ -130,3 +133,11 @@ class World:
             if metadata.namespace in ("", self.observed.key.namespace)
             else f"{metadata.namespace}/{metadata.name}"
         )
+
+
+def _without_streams(instance: Instance, gone: set[str]) -> Instance:
+    """End one stream for each member that is gone. A standby cluster may stream under the same name."""
+    if instance.status is None:
+        return instance
+    streams = Counter(instance.status.senders) - Counter((name, "streaming") for name in gone)
+    return replace(instance, status=replace(instance.status, senders=tuple(streams.elements())))

@@ -27,7 +27,7 @@ from tests.support.platform.clusters import Cluster, manifest
 from tests.support.platform.platforms import Platform, eventually
 
 logger = logging.getLogger(__name__)
-PAUSES_WRITES = tuple(str(impact) for impact in Impact if impact.pauses_writes)
+PAUSES_WRITES = tuple(str(impact) for impact in Impact if impact.pauses_writes or impact.ends_writes)
 """Impacts that may each end a writer's session once."""
 TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ")
 """Matches the expected time in an outcome."""
@@ -40,7 +40,6 @@ ROUTINE = re.compile(
 )
 """Matches the steps that a forecast omits."""
 SWITCHOVER = re.compile(r"switch over from (\S+) to (\S+)")
-STREAMS = "SELECT count(*) FROM pg_stat_replication"
 UNNOTICED = (Impact.NONE, Impact.RELOAD)
 
 
@@ -112,7 +111,6 @@ class Comparison:
         members = self.resource["spec"]["numberOfInstances"]
         if members:
             self.cluster.wait_settled(members=members)
-            eventually(lambda: self.cluster.ask(STREAMS) < members, "no removed member looks like a standby cluster")
         steps = self.taken()[before:]
         expected = with_candidate_of(steps, expected)
         logger.info("%s: %s", title, "as forecast" if steps == expected else f"forecast {expected}, done {steps}")

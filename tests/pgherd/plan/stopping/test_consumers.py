@@ -137,3 +137,11 @@ def test_a_deletion_waits_for_the_standby_that_its_switchover_has_disconnected()
     assert effects(waiting) == []
 
     assert effects(step(sending(LEADER, "acid-b-0"))) == ["delete Pod/acid-demo-0"]
+
+
+@pytest.mark.parametrize("consumers", [(), ("acid-b-0",)])
+def test_a_forecast_does_not_take_a_stopped_replica_for_a_standby_cluster(consumers):
+    members = [sending(LEADER, "acid-demo-1", *consumers), REPLICA]
+    cluster = make_cluster(members, spec={"numberOfInstances": 0}, was={"numberOfInstances": 2}, extra=claims(0, 1))
+    steps = [one.step.describe() for one in forecast(cluster.observed, cluster.config, NOW).steps]
+    assert steps.count(RECORD) == len(consumers)
