@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from playwright.sync_api import Browser, ConsoleMessage, Page, sync_playwright
+from playwright.sync_api import Browser, ConsoleMessage, Page, expect, sync_playwright
 
 from tests.support.host.addresses import free_port
 from tests.support.host.fetched import from_npm
@@ -45,6 +45,7 @@ def chromium() -> Iterator[Browser]:
     if program is None:
         assert not os.environ.get("PGHERD_BROWSER"), "PGHERD_BROWSER is set, and there is no chromium"
         unavailable("no chromium on the PATH")
+    expect.set_options(timeout=MILLISECONDS)
     with sync_playwright() as playwright:
         yield playwright.chromium.launch(executable_path=program, args=["--disable-background-networking"])
 
