@@ -57,7 +57,7 @@ def test_slow_dangers_are_found_and_fixed(shared: Platform, new_cluster: Callabl
     found = advice()
     assert [one["topic"] for one in found] == ["sequences", "slots", "indexes"]
     for fix in (one["fix"] for one in found):
-        if "database" in fix:
+        if fix["database"]:
             cluster.connect(database=fix["database"]).execute(fix["code"]).connection.close()
         else:
             pgherd(shared, *shlex.split(fix["code"])[1:])
