@@ -83,9 +83,12 @@ def begin(ledger: Ledger, plan: Plan, causes: tuple[Cause, ...], times: Times) -
 def _unfinished_edits(entry: Entry) -> list[Cause]:
     """Return the edits of an interrupted entry whose disturbing steps are still to come, in the next entry.
 
-    Their changed fields stay with the first entry, so that each is listed once.
+    Their changed fields stay with the first entry, so that each is listed once. Without a forecast, as after a crash,
+    an edit counts as unfinished until one of its steps has disturbed clients.
     """
-    if not Counter(entry.forecast or ()) - Counter(step.what for step in entry.steps if step.noticeable):
+    done = Counter(step.what for step in entry.steps if step.noticeable)
+    is_finished = bool(done) if entry.forecast is None else not Counter(entry.forecast) - done
+    if is_finished:
         return []
     edits = [cause for cause in entry.causes if cause.origin is Origin.MANIFEST and cause.edits]
     return [msgspec.structs.replace(cause, changes=(), note=CONTINUED) for cause in edits[-EACH:]]
