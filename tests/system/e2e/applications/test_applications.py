@@ -58,8 +58,9 @@ def test_gitea_starts_with_its_own_password(shared, new_cluster, stack, tmp_path
     cluster, password = new_cluster(), "my/own@word"
     secret = {"metadata": {"name": f"{cluster.name}-login"}, "stringData": {"password": password}}
     shared.api.call("POST", f"{cluster.core}/secrets", secret)
+    fields = ("enableConnectionPooler=false", "enableServerCertificate=true")  # the tests' operator issues none
     options = ("--database=my-forge", "--extensions=earthdistance", f"--password-secret={cluster.name}-login")
-    command(shared, "create", cluster.name, "--members=1", "--size=1Gi", "enableConnectionPooler=false", *options)
+    command(shared, "create", cluster.name, "--members=1", "--size=1Gi", *fields, *options)
     cluster.wait_settled(members=1)
     assert cluster.password("my-forge_owner_user") == password
 
