@@ -2813,6 +2813,7 @@ spec:
                           description: Namespace of the cluster. The default is that of this one.
                         database:
                           type: string
+                          minLength: 1
                           description: Name of the database.
                       required:
                       - name

@@ -64,7 +64,7 @@ class TemplateSource(ApiModel):
     """Name of the cluster. Its `spec.masking` must list this one as a receiver."""
     namespace: Name | None = None
     """Namespace of the cluster. The default is that of this one."""
-    database: Annotated[str, Field(min_length=1)]
+    database: Annotated[str, Field(min_length=1), Schema({"minLength": 1})]
     """Name of the database."""
 
 
