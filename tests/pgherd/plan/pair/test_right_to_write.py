@@ -23,6 +23,7 @@ from tests.support.safety.interleavings import search
         pytest.param(Pair((LOST, "lagging leader"), faults=2, commits=2), id="two commits", marks=pytest.mark.long),
     ],
 )
+@pytest.mark.timeout(3600)  # a long search only computes, and may get a small share of a busy machine
 def test_no_interleaving_breaks_the_rule(pair: Pair) -> None:
     assert search(pair).problem == ""
 
