@@ -15,8 +15,8 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("folders"
 
 DEFECTS = {
     cells.EMPTIED_PRIMARY: (CommitsDiscarded, r"acid-shop-\d accepts writes without the rows"),
-    # The status may print a failover, which fails because no member has the data. One may still have the previous data.
-    cells.ONLY_RESTORED_COPY: ((WritesDoNotReturn, CureFails), r"elsewhere: {[^}]*'acid-shop-\d': 0,"),
+    # The status may print a failover, which fails because no member has the data.
+    cells.ONLY_RESTORED_COPY: ((WritesDoNotReturn, CureFails), r"elsewhere: {'acid-shop-\d': 0, 'acid-shop-\d': 0,"),
     # The empty member waits forever, or leads with the archive's older data if it restored that before it stopped.
     cells.EMPTIED_LAST_MEMBER: ((WritesDoNotReturn, CommitsDiscarded), "so it starts first|writes without the rows"),
     # Each of the two writers lacks the other's rows, which the judge may see before their writes overlap.
