@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 from collections.abc import Iterator, Sequence
 
 import psycopg
@@ -118,6 +119,10 @@ def test_idle_connections_go_if_the_server_cannot_be_asked(admin: psycopg.Connec
         eventually(lambda: connections(admin, TENANTS[0]) == 0, "the idle connection is closed")
     finally:
         admin.execute("ALTER ROLE pooler LOGIN")
+    # PgBouncer repeats the refusal for `server_login_retry`, also in a pod that had no client.
+    for host in pods:
+        login = functools.partial(connect, host, TENANTS[0])
+        eventually(login, "clients log in again", ignored=(psycopg.OperationalError,)).close()
 
 
 def test_only_a_connected_client_keeps_a_database_from_being_dropped(
