@@ -200,7 +200,7 @@ def test_a_server_that_refuses_the_poolers_role_is_not_waited_for(server: Server
         finally:
             direct.execute("ALTER ROLE pooler LOGIN")
     # PgBouncer repeats the refusal for `server_login_retry`.
-    eventually(lambda: connect(pooler.host), "clients log in again", ignored=(psycopg.OperationalError,)).close()
+    eventually(lambda: connect(pooler.host), "clients log in again").close()
 
 
 def test_settings_change_without_a_new_process(pooler: Pooler) -> None:
