@@ -356,7 +356,8 @@ CONDITIONS: Mapping[str, Description] = {
             ),
             Reason.SLOT_NOT_COPIED: Meaning(PASSING, "a replica has no current copy of a slot that it should have"),
             Reason.NOT_CHECKED: Meaning(
-                NOTE, "the primary has the slots, but a replica's image does not report its copies"
+                NOTE,
+                "the primary has the slots, but a replica does not stream, or its image does not report its copies",
             ),
             Reason.UNKNOWN: Meaning(PASSING, "the operator cannot read the primary's slots", _NO_EVIDENCE),
         },

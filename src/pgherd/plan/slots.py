@@ -54,7 +54,7 @@ def naming_client_slots(observed: Observed, step: Step) -> Step:
     return replace(step, side_effect=f", which loses {_named(names)} (not in spec.patroni.slots)")
 
 
-def slot_conditions(observed: Observed) -> Sequence[DerivedCondition]:
+def slot_conditions(observed: Observed, missing_pods: int = 0) -> Sequence[DerivedCondition]:
     """Return the condition ``ReplicationSlots``; none if the manifest asks for no slot and no client has one."""
     kind, found, manifest = ConditionType.REPLICATION_SLOTS, observed.replication, observed.manifest
     if not isinstance(manifest, Postgresql) or (found is NOT_ASKED and not _record(observed, CLIENT_SLOTS)):
@@ -69,7 +69,7 @@ def slot_conditions(observed: Observed) -> Sequence[DerivedCondition]:
         return (DerivedCondition(kind, None, Reason.UNKNOWN, f"slots are not read: {found.reason}"),) if is_due else ()
     absent = {slot: _obstacle(observed, found, slot) for slot in desired if not _exists(found, slot)}
     obstacles = [obstacle for obstacle in absent.values() if obstacle]
-    uncopied, unchecked = _uncopied(observed, found, manifest.name)
+    uncopied, unchecked = _uncopied(observed, found, missing_pods)
     unused = _unused_physical_slots(found, manifest)
     notes = [*_at_risk(observed), *unused]
     if problems := _first([*obstacles, *losses, *uncopied]):
@@ -100,10 +100,13 @@ def _copies(instance: Instance) -> Sequence[str] | None:
     return tuple(tag.get(CURRENT) or ()) if isinstance(tag, Mapping) else None
 
 
-def _successors(observed: Observed) -> list[Instance]:
-    """Return the replicas that could take over now. Other conditions report the rest."""
-    replicas = (one for one in observed.instances if not one.is_leader and one.streams)
-    return [one for one in replicas if one.member is not None and one.member.may_lead]
+def _reports(observed: Observed) -> dict[str, Sequence[str] | None]:
+    """Return the current copies of each replica that may lead; None if they are unknown.
+
+    A replica that does not stream yet can be promoted too, but it cannot tell whether its copies are current.
+    """
+    replicas = (one for one in observed.instances if not one.is_leader and (one.member is None or one.member.may_lead))
+    return {one.name: _copies(one) if one.streams else None for one in replicas}
 
 
 def _only_on_primary(observed: Observed) -> list[str]:
@@ -124,21 +127,23 @@ def _at_risk(observed: Observed) -> list[str]:
     return [f"{events} loses {_named(names)}. To prevent that, {fix}"]
 
 
-def _uncopied(observed: Observed, found: Replication, cluster: str) -> tuple[list[str], list[str]]:
+def _uncopied(observed: Observed, found: Replication, missing_pods: int) -> tuple[list[str], list[str]]:
     """Describe the copies that replicas should have and lack. Also return the replicas that do not report theirs."""
     declared = _declared(observed)
     usable = ((name, slot) for name, slot in sorted(found.slots.items()) if slot.plugin and not slot.invalidated)
     expected = {name: slot for name, slot in usable if slot.synchronized or name in declared}
-    reports = {one.name: _copies(one) for one in _successors(observed)} if expected else {}
-    sentences = []
+    if not expected:
+        return [], []
+    reports, sentences = _reports(observed), []
     for name, slot in expected.items():
         if lacking := [member for member, copies in reports.items() if copies is not None and name not in copies]:
             cure = f"To fix: {_SYNCHRONIZE}, and let its consumer read" if slot.failover else "Patroni copies it"
             sentences.append(
                 f"{_named([name])} has no current copy on {', '.join(lacking)}, so a failover would lose it. "
-                f"{cure}. If this persists, see pgherd logs {cluster}"
+                f"{cure}. If this persists, see pgherd logs {observed.key.name}"
             )
-    return sentences, [member for member, copies in reports.items() if copies is None]
+    silent = [member for member, copies in reports.items() if copies is None]
+    return sentences, [*silent, "a replica without a pod"] if missing_pods else silent
 
 
 def _unused_physical_slots(found: Replication, manifest: Postgresql) -> list[str]:

@@ -96,6 +96,17 @@ def test_only_the_replica_proves_its_copy(slot: Slot, spec: dict[str, Any]) -> N
     assert message.startswith("the logical replication slot feed has no current copy on acid-demo-1")
 
 
+def test_a_replica_that_does_not_stream_has_proved_no_copy() -> None:
+    spec = {"patroni": {"slots": {"feed": {"database": "shop", "plugin": "pgoutput"}}}}
+    unknown = None, "NotChecked", "the copies of the slots are not reported by acid-demo-1"
+    for state in ("running", "starting", "creating replica", "stopped"):
+        assert condition(holding(REPLICA).but(state=state), {"feed": LOGICAL}, spec=spec) == unknown
+    never_leads = REPLICA.but(state="stopped", tags={"nofailover": True})
+    assert condition(never_leads, {"feed": LOGICAL}, spec=spec)[0] is True
+    alone = replace(observed([holding(LEADER)], spec=spec), replication=Replication({"feed": LOGICAL}))
+    assert [slot_conditions(alone, missing_pods)[0].status for missing_pods in (0, 1)] == [True, None]
+
+
 def test_the_lost_slot_of_a_client_is_reported() -> None:
     dynamic = {"client_slots": {"own": "lost"}, "lost_slots": {"own": "noon"}}
     status, reason, message = condition(holding(REPLICA), {}, dynamic=dynamic)

@@ -129,7 +129,8 @@ def derive_status(facts: StatusFacts, now: str) -> Status:
     work = reconciling(facts, conditions, is_working=summary in (ClusterStatus.CREATING, ClusterStatus.UPDATING))
     is_rolled_out = not facts.pending or (summary is ClusterStatus.RUNNING and not work and not problem)
     if summary not in NOT_CREATED:
-        verdicts += (*replica_service_conditions(facts.observed, facts.desired), *slot_conditions(facts.observed))
+        verdicts += tuple(replica_service_conditions(facts.observed, facts.desired))
+        verdicts += tuple(slot_conditions(facts.observed, facts.missing))
         verdicts += tuple(zone_conditions(facts.observed, facts.context))
         verdicts += tuple(replication_conditions(facts))
         verdicts += tuple(in_sync_conditions(facts, datetime.fromisoformat(now)))
