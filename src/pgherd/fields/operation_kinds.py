@@ -186,9 +186,10 @@ KINDS: Mapping[str, OperationKind] = {
         {"role": "the role, by default all that have rotation enabled"},
         noun="Password rotation",
         consequence=(
-            "Open connections continue. If the role keeps its name, the next login needs the new password from the "
-            "Secret; otherwise the previous login works until it is removed. The Secrets of standby clusters keep "
-            "the old passwords: copy each new one to them."
+            "Direct connections stay open. If the role keeps its name, its old password stops working at once, so "
+            "pooled connections can fail until they log in with the new one from the Secret. Otherwise the previous "
+            "login works until it is removed. The Secrets of standby clusters keep the old passwords: copy each new "
+            "one to them."
         ),
         restarts="Sets the rolling update flag if it changes the superuser or replication password.",
         button="Rotate the password",
