@@ -27,7 +27,12 @@ from tests.system.e2e.commands import done
 
 __all__ = ["kubectl_path"]
 
-pytestmark = [pytest.mark.cluster, pytest.mark.xdist_group("e2e-many-clients"), pytest.mark.long]
+pytestmark = [
+    pytest.mark.cluster,
+    pytest.mark.disruptive,
+    pytest.mark.xdist_group("e2e-many-clients"),
+    pytest.mark.long,
+]
 
 CLIENTS = 200
 WRITE = "UPDATE counters SET count = count + 1 WHERE client = :client_id;\n"
@@ -234,7 +239,6 @@ def test_no_client_notices_a_move_to_smaller_volumes(new_cluster: Callable[[], C
         assert clients.errors() == []
 
 
-@pytest.mark.disruptive
 @pytest.mark.needs("nodes", "outages")
 def test_no_client_notices_that_the_nodes_are_drained_one_by_one(
     shared: Platform, cluster: Cluster, kubectl_path: Path, tmp_path: Path
