@@ -116,14 +116,22 @@ def test_a_cancellation_ends_the_server_that_a_program_has_started(pods, program
     (pod.root / "usr/lib/postgresql/18").symlink_to(binaries(18))
     pod.start()
     wait("it has the leader lock", pod.is_primary, pod)
-    new, job = pod.data.with_name("data_new"), {"kind": "upgrade", "id": "a/1"}
-    assert submit(pod, **job, goal="prepare", arguments={"version": "18", "members": 1}) == {"result": True}
-    # The server of pg_upgrade runs too briefly for the pauses of `wait`.
-    while not (pod.running(program) and (pid := suspend_server(new))):
-        assert report(pods, pod)["phase"] == "check"
-    assert submit(pod, **job, goal="cancel") == {"result": True}
-    wait("it has failed", lambda: report(pods, pod)["phase"] == "failed", pod)
-    assert report(pods, pod)["message"] == "the operation was cancelled"
+    new = pod.data.with_name("data_new")
+
+    def cancel_a_preparation(name):
+        """Return the PID of the suspended server; None if a busy machine has let it end unseen."""
+        job, pid = {"kind": "upgrade", "id": name}, None
+        assert submit(pod, **job, goal="prepare", arguments={"version": "18", "members": 1}) == {"result": True}
+        # The server of pg_upgrade runs too briefly for the pauses of `wait`.
+        while pid is None and report(pods, pod)["phase"] == "check":
+            pid = suspend_server(new) if pod.running(program) else None
+        assert submit(pod, **job, goal="cancel") == {"result": True}
+        wait("it has failed", lambda: report(pods, pod)["phase"] == "failed", pod)
+        assert report(pods, pod)["message"] == "the operation was cancelled"
+        return pid
+
+    pid = next(filter(None, (cancel_a_preparation(f"a/{number}") for number in range(5))), None)
+    assert pid, f"the server of {program} was never seen"
     assert not Path(f"/proc/{pid}/cwd").exists()
     assert not new.exists()
 
