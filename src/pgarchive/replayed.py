@@ -19,8 +19,7 @@ from pgarchive.names import Segment
 from pgarchive.target_search import find, find_in_surveyed
 from pgarchive.wal_reader import WalReader
 from pgarchive.wal_records import FIRST_RECORD, PAGE
-from pgjobs.keys import SHORT_REPLAY
-from pgjobs.values import format_lsn
+from pgjobs.values import SHORT_REPLAY, format_lsn
 
 
 def is_short(found: Found, end: int) -> bool:

@@ -661,6 +661,3 @@ RELEASE = _annotation(
 OPERATOR_ADDRESS = _annotation(
     "pgherd.io/api", "lock of the operators", _OPERATOR, "The URL of the HTTP API of the operator that holds the lock."
 )
-
-SHORT_REPLAY = "the replay ended at"
-"""In the termination message of a member whose restore no retry can complete."""

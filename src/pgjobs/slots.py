@@ -10,6 +10,10 @@ TAG, CURRENT = "slots", "current"
 
 Each member with ``wal_level = logical`` has the tag, if its image keeps the slots of clients.
 """
+WAITS_FOR_SLOTS = "waits_for_slots"
+"""This Patroni tag lists the slots that a replica lacks, while it leaves the free leader lock to other members."""
+LONGEST_WAIT = 120.0
+"""Seconds after which that replica leads without the slots. A pod can return in that time, but a lost node does not."""
 LOST_SLOTS = "lost_slots"
 """Key of Patroni's dynamic configuration: name of a logical slot → the time at which the primary first lacked it."""
 CLIENT_SLOTS = "client_slots"
@@ -18,4 +22,4 @@ PRESENT, LOST = "present", "lost"
 SHORT_LIVED = "^pgherd_(upgrade|transfer)_|_[0-9]+_sync_[0-9]+"
 """Matches the slots of pgherd's upgrades and transfers, and those of a subscriber's table copies."""
 COPIED = "copied"
-"""The answer to ``POST /copy_slots`` once the member can take over with the slots of clients."""
+"""The answer to ``POST /copy_slots`` once the member can take over with all logical slots."""

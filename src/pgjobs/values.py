@@ -12,6 +12,8 @@ BYTES = {"B": 1, "kB": 2**10, "8kB": 2**13, "MB": 2**20, "GB": 2**30, "TB": 2**4
 """PostgreSQL's units of size. ``8kB`` occurs only in ``pg_settings``."""
 MICROSECONDS = {"us": 1, "ms": 10**3, "s": 10**6, "min": 60 * 10**6, "h": 3600 * 10**6, "d": 86400 * 10**6}
 """PostgreSQL's units of time."""
+SHORT_REPLAY = "the replay ended at"
+"""Precedes an LSN in the termination message of a member whose restore no retry can complete."""
 
 
 def parse_lsn(text: str) -> int:

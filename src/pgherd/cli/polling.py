@@ -22,7 +22,7 @@ from pgherd.client.views.overview import find
 from pgherd.client.waiting import attempts
 from pgherd.conditions.details import details_of
 from pgherd.errors import Overloaded, PgherdError, TimedOut, Unreachable
-from pgjobs.keys import SHORT_REPLAY
+from pgjobs.values import SHORT_REPLAY
 
 T = TypeVar("T")
 

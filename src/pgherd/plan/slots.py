@@ -22,7 +22,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.plan.operations.steps import ForOperation
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.steps import RecreatePod, RestartMember, Step, Switchover
-from pgjobs.slots import CLIENT_SLOTS, CURRENT, LOST, LOST_SLOTS, PRESENT, TAG
+from pgjobs.slots import CLIENT_SLOTS, CURRENT, LONGEST_WAIT, LOST, LOST_SLOTS, PRESENT, TAG, WAITS_FOR_SLOTS
 
 SHOWN = 10
 """Maximum number of slots in one message."""
@@ -37,6 +37,26 @@ def slots_to_copy(observed: Observed) -> Sequence[str]:
     declared = _declared(observed)
     slots = ((name, slot) for name, slot in found.slots.items() if slot.plugin and not slot.invalidated)
     return sorted(name for name, slot in slots if slot.failover or name not in declared)
+
+
+def slots_before_switchover(observed: Observed, candidate: str) -> Sequence[str]:
+    """Return the slots that the candidate must copy first: those of clients, and declared ones that it may lack."""
+    declared = {name for name, slot in _record(observed, "slots").items() if slot and slot.get("plugin")}
+    if isinstance(found := observed.replication, Replication):
+        declared &= {name for name, slot in found.slots.items() if not slot.invalidated}
+    return sorted({*slots_to_copy(observed), *(declared - set(_reports(observed).get(candidate) or ()))})
+
+
+def describe_wait_for_slots(observed: Observed) -> str:
+    """Say which replica leaves the lead to a member with the logical slots; empty if none does."""
+    for instance in observed.instances:
+        if names := instance.member and instance.member.tags.get(WAITS_FOR_SLOTS):
+            return (
+                f"{instance.name} has no copy of {_named(names)}, so it waits up to {LONGEST_WAIT:.0f} s for the "
+                "previous primary. To give up the unread changes and end the wait: "
+                f"pgherd failover {observed.key.name} --to {instance.name}"
+            )
+    return ""
 
 
 def naming_client_slots(observed: Observed, step: Step) -> Step:
@@ -54,7 +74,7 @@ def naming_client_slots(observed: Observed, step: Step) -> Step:
     return replace(step, side_effect=f", which loses {_named(names)} (not in spec.patroni.slots)")
 
 
-def slot_conditions(observed: Observed, missing_pods: int = 0) -> Sequence[DerivedCondition]:
+def slot_conditions(observed: Observed, missing_pods: int) -> Sequence[DerivedCondition]:
     """Return the condition ``ReplicationSlots``; none if the manifest asks for no slot and no client has one."""
     kind, found, manifest = ConditionType.REPLICATION_SLOTS, observed.replication, observed.manifest
     if not isinstance(manifest, Postgresql) or (found is NOT_ASKED and not _record(observed, CLIENT_SLOTS)):

@@ -34,6 +34,7 @@ from pgherd_instance.patroni.features import (
     right_to_lead,
     right_to_write,
     scheduled_jobs,
+    slot_race,
     slowness,
     state_stamp,
     upgrade_pause,
@@ -62,6 +63,7 @@ TAGS = (
     data_writer.DATA_WRITER.tags,
     right_to_lead.CANDIDACY.tags,
     client_slots.SLOTS.tags,
+    slot_race.RACE.tags,
 )
 """Each takes Patroni's ``Ha`` and returns tags of this member. Empty tags are not published."""
 PARAMETERS = (
@@ -85,6 +87,7 @@ AFTER_CYCLE = (
     idle_slots.IDLE_SLOTS.advance,
     client_slots.SLOTS.watch,
     lost_slots.LOSSES.record,
+    slot_race.RACE.watch,
     replay_stop.REPLAY_STOP.apply,
     inspection.SHARED_CONFIGURATION.write,
     data_writer.DATA_WRITER.record,
@@ -147,6 +150,7 @@ WRAPPERS: Wrappers = {
     ),
     "patroni.ha.Ha.acquire_lock": (keepalive.note_time,),
     "patroni.ha.Ha.cancel_initialization": (failed_start.report_bootstrap, bootstrap.delete_marker),
+    "patroni.ha.Ha.is_healthiest_node": (right_to_lead.CANDIDACY.race, slot_race.RACE.leave_to_others),
     "patroni.ha.Ha.recover": (
         right_to_lead.CANDIDACY.release_inherited_lock,
         dead_server.fail_over_first,

@@ -87,6 +87,10 @@ class SlotCopies:
                 self._local(copy.database).execute("SELECT pg_replication_slot_advance(%s, %s)", (name, position))
         return present.keys()
 
+    def absent(self, names: Collection[str]) -> set[str]:
+        """Return the names of which the replica has no logical slot."""
+        return set(names) - self._read().keys()
+
     def copy_declared(self, declared: Mapping[str, Mapping[str, str]]) -> list[str]:
         """Copy the slots that the primary has as they are declared, and return their names. Patroni advances them."""
         rows = self._primary.execute(_DECLARABLE, (list(declared),)).fetchall()

@@ -16,7 +16,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.forecast import forecast
 from pgherd.history.recording import recorded
-from pgherd.plan.slots import slot_conditions
+from pgherd.plan.slots import describe_wait_for_slots, slot_conditions, slots_before_switchover
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.steps import Step
 from pgjobs.keys import CLONE_UNTIL
@@ -76,7 +76,9 @@ def test_our_image_copies_a_slot_for_a_switchover_and_keeps_it_in_a_restart() ->
 
 
 def condition(replica: One, slots: dict[str, Slot], **around: Any) -> tuple[bool | None, str, str]:
-    (found,) = slot_conditions(replace(observed([holding(LEADER), replica], **around), replication=Replication(slots)))
+    (found,) = slot_conditions(
+        replace(observed([holding(LEADER), replica], **around), replication=Replication(slots)), 0
+    )
     return found.status, found.reason, found.message
 
 
@@ -105,6 +107,21 @@ def test_a_replica_that_does_not_stream_has_proved_no_copy() -> None:
     assert condition(never_leads, {"feed": LOGICAL}, spec=spec)[0] is True
     alone = replace(observed([holding(LEADER)], spec=spec), replication=Replication({"feed": LOGICAL}))
     assert [slot_conditions(alone, missing_pods)[0].status for missing_pods in (0, 1)] == [True, None]
+
+
+@pytest.mark.parametrize("found", [Replication({"feed": LOGICAL}), Unknown("no answer")], ids=["read", "not read"])
+def test_a_switchover_needs_the_copy_of_a_declared_slot(found: Replication | Unknown) -> None:
+    dynamic = {"slots": {"feed": {"database": "shop", "plugin": "pgoutput"}, "standby": {"type": "physical"}}}
+    for replica, needed in ((holding(REPLICA, "feed"), []), (holding(REPLICA), ["feed"]), (REPLICA, ["feed"])):
+        cluster = replace(observed([holding(LEADER), replica], dynamic=dynamic), replication=found)
+        assert slots_before_switchover(cluster, "acid-demo-1") == needed
+
+
+def test_the_wait_of_a_replica_without_its_copy_is_explained() -> None:
+    assert describe_wait_for_slots(observed([holding(REPLICA)])) == ""
+    message = describe_wait_for_slots(observed([REPLICA.but(tags={"waits_for_slots": ["feed"]})]))
+    assert message.startswith("acid-demo-0 has no copy of the logical replication slot feed, so it waits up to 120 s")
+    assert message.endswith("pgherd failover acid-demo --to acid-demo-0")
 
 
 def test_the_lost_slot_of_a_client_is_reported() -> None:

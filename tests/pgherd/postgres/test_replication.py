@@ -50,7 +50,7 @@ async def read(server: Server, **around: Any) -> Observed:
 
 
 async def condition(server: Server, slot: Mapping[str, str], **around: Any) -> tuple[bool | None, str, str]:
-    (found,) = slot_conditions(await read(server, spec={"patroni": {"slots": {"feed": slot}}}, **around))
+    (found,) = slot_conditions(await read(server, spec={"patroni": {"slots": {"feed": slot}}}, **around), 0)
     return found.status, found.reason, found.message
 
 
@@ -101,16 +101,16 @@ async def test_a_slot_is_awaited_until_it_exists(logical: Server, client: Connec
 
 async def test_a_stream_needs_its_custom_resource_definition(logical: Server) -> None:
     stream = {"applicationId": "app", "database": "postgres", "tables": {"outbox": {"eventType": "a"}}}
-    (found,) = slot_conditions(await read(logical, spec={"streams": [stream]}, was={}))
+    (found,) = slot_conditions(await read(logical, spec={"streams": [stream]}, was={}), 0)
     assert found.status is False
     assert found.message.startswith("spec.streams[0] has no slot and no publication: the CRD FabricEventStream")
 
 
 async def test_the_slot_of_a_client_is_named(logical: Server, client: Connection) -> None:
-    assert slot_conditions(await read(logical, dynamic=LOGICAL)) == ()
+    assert slot_conditions(await read(logical, dynamic=LOGICAL), 0) == ()
     for name, temporary in (("debezium", False), ("brief", True), ("pgherd_upgrade_5", False)):
         await client.execute(CREATE, (name, temporary))
-    (found,) = slot_conditions(await read(logical, dynamic=LOGICAL))
+    (found,) = slot_conditions(await read(logical, dynamic=LOGICAL), 0)
     assert (found.status, found.reason) == (True, "SlotsExist")
     assert found.message.startswith("a failover loses the logical replication slot debezium. To")
     assert "spec.patroni.slots" in found.message
@@ -193,6 +193,6 @@ async def test_an_unused_physical_slot_is_named_without_an_alarm(logical: Server
     )
     for _ in range(5):
         await client.execute("SELECT pg_logical_emit_message(false, '', ''), pg_switch_wal()")
-    (found,) = slot_conditions(await read(logical, dynamic=LOGICAL))
+    (found,) = slot_conditions(await read(logical, dynamic=LOGICAL), 0)
     assert (found.status, found.reason) == (True, "SlotUnused")
     assert found.message == "the physical slot old keeps WAL that no consumer is reading; see pgherd advise acid-demo"

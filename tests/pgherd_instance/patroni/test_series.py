@@ -49,6 +49,7 @@ def test_a_shared_method_names_all_its_patches(found: dict[str, dict[str, list[s
         "features/idle_slots.py",
         "features/client_slots.py",
         "features/lost_slots.py",
+        "features/slot_race.py",
         "features/replay_stop.py",
         "features/inspection.py",
         "features/data_writer.py",

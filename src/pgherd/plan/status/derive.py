@@ -43,7 +43,7 @@ from pgherd.plan.members.admission import describe_admission
 from pgherd.plan.pair.cures import why_replaced
 from pgherd.plan.pair.replay_stop import replay_state
 from pgherd.plan.plan import ROLE, START, DerivedCondition, describe_blocked
-from pgherd.plan.slots import slot_conditions
+from pgherd.plan.slots import describe_wait_for_slots, slot_conditions
 from pgherd.plan.status.audit import audit_status
 from pgherd.plan.status.backups import archive_conditions, dump_conditions, proof_conditions
 from pgherd.plan.status.data_loss import GONE, data_volumes, describe_loss, describe_risk
@@ -95,6 +95,7 @@ _WITHOUT_PRIMARY = (
     describe_stranded,
     describe_emptiness,
     describe_election,
+    describe_wait_for_slots,
     causes_of_all,
     describe_switch,
 )

@@ -70,7 +70,7 @@ class ClientSlots:
         """Also publish the positions of the slots with ``failover``, by which the replicas judge their copies."""
         slots = (self.of_primary or {}).values()
         return {
-            **{slot.name: slot.confirmed for slot in slots if slot.failover and slot.confirmed},
+            **{slot.name: slot.confirmed for slot in slots if slot.failover and slot.is_usable and slot.confirmed},
             **positions(server),
         }
 
@@ -131,6 +131,25 @@ class ClientSlots:
             if is_advanced and slot.is_usable and now < self._goals[name][1] + CATCHES_UP_WITHIN:
                 current.append(name)
         return current
+
+
+def missing_copies(ha: Any) -> list[str]:
+    """Return the last leader's slots that this replica is set to copy, and could not serve after a promotion.
+
+    Raises OSError and the errors of Patroni's queries.
+    """
+    server, cluster = ha.state_handler, ha.cluster
+    declared = {name for name, slot in global_config.permanent_slots.items() if slot and slot.get("plugin")}
+    of_clients = set(cluster.config.data.get(CLIENT_SLOTS) or ()) if cluster.config else set()
+    # A rollback clears the leader's position. The positions of the slots then belong to the abandoned data.
+    existing = {name for name, position in cluster.slots.items() if position and cluster.status.last_lsn}
+    if ha.is_standby_cluster() or not existing & (declared | of_clients):
+        return []
+    ((_, _, synchronizes),) = server.query(_SETTINGS, retry=False)
+    expected = existing & (declared | of_clients if synchronizes else declared)
+    slots = logical_slots.by_name(server.query(logical_slots.QUERY, retry=False))
+    usable = {name for name, slot in slots.items() if slot.is_usable} - _without_wal(server, Path(server.data_dir))
+    return sorted(expected - usable)
 
 
 def _without_wal(server: Any, data: Path) -> set[str]:

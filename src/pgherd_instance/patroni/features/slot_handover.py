@@ -3,9 +3,9 @@
 Patroni would copy only the state of a declared slot. A replica that is newer than the slot's position lacks that WAL,
 so the consumer could not continue there.
 
-``POST /copy_slots`` copies the slots of clients before the operator switches over. Patroni asks only for declared
-slots, and for none with ``failover``. Declaring each slot of a client would restart all replicas whenever one is
-created.
+``POST /copy_slots`` copies all slots that the member lacks before the operator switches over. Patroni asks only for
+declared slots, and for none with ``failover``. Declaring each slot of a client would restart all replicas whenever one
+is created.
 
 The operator repeats the request until the answer is :data:`pgjobs.slots.COPIED`. A failure is answered with 503. If no
 switchover follows, the copies end (:mod:`client_slots`).
@@ -114,10 +114,13 @@ class Handover:
             ):
                 self._copy_declared(server.slots_handler, copies)
                 while (began := time.monotonic()) < self._until:
+                    absent = copies.absent(global_config.permanent_slots)
+                    with self._lock:
+                        self._declared |= absent
+                    self._copy_declared(server.slots_handler, copies)
                     self._of_primary = copies.follow(global_config.permanent_slots)
                     self._current_since = began
                     time.sleep(INTERVAL)
-                    self._copy_declared(server.slots_handler, copies)
         except (InstanceError, psycopg.Error, OSError) as error:
             problem = sessions.described(error)
             logger.info("no longer copying the primary's logical slots: %s", problem)

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import json
 import signal
+import time
 
 import pytest
 
-from pgjobs.slots import CLIENT_SLOTS, CURRENT, LOST, LOST_SLOTS, PRESENT, TAG
+from pgjobs.slots import CLIENT_SLOTS, CURRENT, LONGEST_WAIT, LOST, LOST_SLOTS, PRESENT, TAG, WAITS_FOR_SLOTS
 from tests.pgherd_instance.members import two_members
 from tests.pgherd_instance.pods import DCS, INITDB, Pod, Pods, wait
 
@@ -169,3 +170,52 @@ def test_a_declared_slot_that_is_older_than_the_replica_survives_a_failover(pods
     wait("the second leads", second.is_primary, second)
     second.sql("INSERT INTO orders VALUES (3)")
     assert consume(second, "feed") == [1, 2, 3]
+
+
+def with_uncopied_slot(pods: Pods, scope: str, *, is_synchronous: bool) -> tuple[Pod, Pod]:
+    """The replica streams, but cannot log in to copy the slot, whose consumer has not read the row 1."""
+    first, second = both = members(pods, scope, 18)
+    first.configure({"synchronous_mode": is_synchronous})
+    standby = "SELECT sync_state FROM pg_stat_replication"
+    wait("the standby is known", lambda: first.sql(standby) == ("sync" if is_synchronous else "async"), *both)
+    first.sql("ALTER ROLE postgres PASSWORD 'other'")
+    first.configure({"slots": {"feed": DECLARED}})
+    wait("the replica knows the slot", lambda: "no longer copying the primary's logical slots" in second.log(), *both)
+    first.sql("INSERT INTO orders VALUES (1)")
+    return both
+
+
+def stop_and_see_the_wait(primary: Pod, replica: Pod) -> None:
+    primary.signal(signal.SIGTERM)
+    primary.ended()
+    wait("the replica waits", lambda: replica.patroni()["tags"].get(WAITS_FOR_SLOTS) == ["feed"], replica)
+    replica.wait_for_cycles(1)
+    assert not replica.is_promoted()
+
+
+def test_a_replica_without_its_copy_leaves_the_lead_to_the_previous_primary(pods: Pods) -> None:
+    first, second = both = with_uncopied_slot(pods, "uncopied", is_synchronous=True)
+    stop_and_see_the_wait(first, second)
+    first.start()
+    wait("the previous primary leads", lambda: first.is_primary() and second.is_streaming(), *both)
+    wait("the wait has ended", lambda: WAITS_FOR_SLOTS not in second.patroni()["tags"], *both)
+    first.sql(f"ALTER ROLE postgres PASSWORD $${first.variables['PGPASSWORD_SUPERUSER']}$$")
+    wait("it is synchronous", lambda: first.sql("SELECT sync_state FROM pg_stat_replication") == "sync", *both)
+    switch_over(first, second)
+    second.sql("INSERT INTO orders VALUES (2)")
+    assert consume(second, "feed") == [1, 2]
+    assert not second.patroni("config").get(LOST_SLOTS)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("ended_by", ["user", "time"])
+def test_the_wait_for_a_slot_ends_and_the_loss_is_recorded(pods: Pods, ended_by: str) -> None:
+    first, second = with_uncopied_slot(pods, f"slot-{ended_by}", is_synchronous=False)
+    stop_and_see_the_wait(first, second)
+    if ended_by == "user":
+        assert second.steer("POST", "/failover", {"candidate": second.name}, password=second.api_password) == 200
+    else:
+        time.sleep(LONGEST_WAIT)
+    wait("the replica leads", second.is_primary, second)
+    assert second.sql("SELECT id FROM orders") == "1"
+    wait("the loss is recorded", lambda: "feed" in second.patroni("config").get(LOST_SLOTS, ()), second)

@@ -1,4 +1,4 @@
-"""Routine work on a plain cluster keeps the logical slots that clients have created."""
+"""Routine work on a plain cluster keeps its logical slots."""
 
 from __future__ import annotations
 
@@ -49,3 +49,36 @@ def test_a_restart_and_a_switchover_keep_the_slots(shared: Platform, new_cluster
         eventually(lambda: subscriber.execute(received).fetchone() == expected, "each row arrives once")
     eventually(lambda: "a failover loses" in cluster.condition("ReplicationSlots").get("message", ""), "the note")
     assert cluster.condition("ReplicationSlots")["status"] == "True"
+
+
+def test_a_declared_slot_survives_the_primary_during_a_rebuild(
+    shared: Platform, new_cluster: Callable[[], Cluster]
+) -> None:
+    """The consumer is far behind, so the rebuilt replica streams for a while before it has its copy."""
+    cluster = new_cluster()
+    server = {"version": "18", "parameters": {"wal_level": "logical"}}
+    slots = {"own": {"type": "logical", "database": "postgres", "plugin": "test_decoding"}}
+    spec = {"numberOfInstances": 2, "postgresql": server, "patroni": {"slots": slots}}
+    shared.api.call("POST", cluster.resources, plain(cluster.name, **spec))
+    cluster.wait_settled(members=2)
+    eventually(lambda: cluster.condition("ReplicationSlots").get("status") == "True", "the slot has its copy")
+    unread = [str(number) for number in range(40)]
+    with cluster.connect() as session:
+        for text in unread:
+            session.execute("SELECT pg_logical_emit_message(true, 'test', %s::text)", (text,))
+            session.execute("SELECT pg_switch_wal()")
+    primary, (replica,) = cluster.primary(), cluster.replicas()
+    uid = cluster.uids()[primary]
+    command(shared, "rebuild", cluster.name, "--member", replica, "--no-wait")
+    eventually(lambda: cluster.condition("ReplicationSlots").get("status") != "True", "the copy is not claimed")
+
+    def can_be_promoted() -> bool:
+        status = cluster.patroni(replica, "patroni") or {}
+        return status.get("replication_state") == "streaming" and not status.get("tags", {}).get("nofailover")
+
+    eventually(can_be_promoted, "the replica has caught up")
+    shared.api.call("DELETE", f"{cluster.core}/pods/{primary}")
+    eventually(lambda: cluster.uids().get(primary, uid) != uid, "the pod is replaced")
+    cluster.wait_settled(members=2)
+    assert eventually(lambda: cluster.ask(CONSUME), "the slot delivers") == unread
+    eventually(lambda: cluster.condition("ReplicationSlots").get("status") == "True", "the slot has its copy again")
