@@ -14,7 +14,7 @@ from typing import Any
 from pgherd.api.conditions import ConditionType, Reason
 from pgherd.api.manifest.postgresql import Postgresql
 from pgherd.desired.streams.slots import DesiredSlot, desired_slots, is_of_member
-from pgherd.facts.databases.replication import Replication
+from pgherd.facts.databases.replication import Replication, Slot
 from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
@@ -157,13 +157,18 @@ def _uncopied(observed: Observed, found: Replication, missing_pods: int) -> tupl
     reports, sentences = _reports(observed), []
     for name, slot in expected.items():
         if lacking := [member for member, copies in reports.items() if copies is not None and name not in copies]:
-            cure = f"To fix: {_SYNCHRONIZE}, and let its consumer read" if slot.failover else "Patroni copies it"
             sentences.append(
-                f"{_named([name])} has no current copy on {', '.join(lacking)}, so a failover would lose it. "
-                f"{cure}. If this persists, see pgherd logs {observed.key.name}"
+                f"{_named([name])} has no current copy on {', '.join(lacking)}, so a failover could lose it. "
+                f"{_how_it_is_copied(slot)}. If this persists, see pgherd logs {observed.key.name}"
             )
     silent = [member for member, copies in reports.items() if copies is None]
     return sentences, [*silent, "a replica without a pod"] if missing_pods else silent
+
+
+def _how_it_is_copied(slot: Slot) -> str:
+    if slot.synchronized:
+        return "PostgreSQL copies it once its consumer reads"
+    return f"To fix: {_SYNCHRONIZE}, and let its consumer read" if slot.failover else "Patroni copies it"
 
 
 def _unused_physical_slots(found: Replication, manifest: Postgresql) -> list[str]:

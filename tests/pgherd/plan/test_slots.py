@@ -96,6 +96,7 @@ def test_only_the_replica_proves_its_copy(slot: Slot, spec: dict[str, Any]) -> N
     status, reason, message = condition(holding(REPLICA), {"feed": slot}, spec=spec)
     assert (status, reason) == (False, "SlotNotCopied")
     assert message.startswith("the logical replication slot feed has no current copy on acid-demo-1")
+    assert "turn on" not in message
 
 
 def test_a_replica_that_does_not_stream_has_proved_no_copy() -> None:

@@ -37,6 +37,8 @@ def rebuild(cluster: Cluster, operation: PostgresOperation) -> Progress:
     if instance is None:
         return _without_pod(cluster, name, has_begun=begun is not None)
     if instance.is_leader:
+        if begun is not None and _has_restarted(instance, begun):
+            return succeeded(f"{name} has a new copy, and has become the leader")
         return failed(f"{name} is the leader; request a Switchover first")
     if begun is None:
         return _begin(cluster, operation, instance)

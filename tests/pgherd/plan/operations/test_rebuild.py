@@ -124,8 +124,11 @@ def test_patroni_is_asked_at_most_twice() -> None:
 
 
 def test_a_rebuild_ends_if_its_member_becomes_the_leader() -> None:
-    assert told([REPLICA, LEADER], request(COPIES)) == [
+    assert told([REPLICA, LEADER.but(postmaster=REPLICA.postmaster)], request(COPIES)) == [
         write("Failed", f"{ONE} is the leader; request a Switchover first")
+    ]
+    assert told([REPLICA, LEADER.but(postmaster="2026-03-01T11:59:30Z")], request(COPIES)) == [
+        write("Succeeded", f"{ONE} has a new copy, and has become the leader")
     ]
 
 
