@@ -74,7 +74,7 @@ from pgherd.plan.poolers.annotations import plan_pooler_annotations
 from pgherd.plan.poolers.deployments import plan_poolers
 from pgherd.plan.poolers.settings import plan_pooler_settings
 from pgherd.plan.replica_reads import plan_replica_reads
-from pgherd.plan.slots import naming_client_slots
+from pgherd.plan.slots import naming_slots
 from pgherd.plan.steps import Step, Wait
 from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims
@@ -272,7 +272,7 @@ def _section(concern: Concern, this: Pass, needs: tuple[str, ...]) -> Section:
         return Section(concern.name, fault=fault, needs=needs)
     return Section(
         concern.name,
-        steps=tuple(naming_client_slots(this.observed, item) for item in items if isinstance(item, Step)),
+        steps=tuple(naming_slots(this.observed, item) for item in items if isinstance(item, Step)),
         blocked=tuple(item for item in items if isinstance(item, Blocked)),
         independent=concern.independent,
         needs=needs,

@@ -19,7 +19,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
-from pgherd.plan.operations.steps import ForOperation
+from pgherd.plan.operations.steps import Failover, ForOperation
 from pgherd.plan.plan import DerivedCondition
 from pgherd.plan.steps import RecreatePod, RestartMember, Step, Switchover
 from pgjobs.slots import CLIENT_SLOTS, CURRENT, LONGEST_WAIT, LOST, LOST_SLOTS, PRESENT, TAG, WAITS_FOR_SLOTS
@@ -39,30 +39,32 @@ def slots_to_copy(observed: Observed) -> Sequence[str]:
     return sorted(name for name, slot in slots if slot.failover or name not in declared)
 
 
-def slots_before_switchover(observed: Observed, candidate: str) -> Sequence[str]:
-    """Return the slots that the candidate must copy first: those of clients, and declared ones that it may lack."""
+def slots_to_bring(observed: Observed, candidate: str) -> Sequence[str]:
+    """Return the slots that the next primary may lack: those of clients, and declared ones that it has not reported."""
     declared = {name for name, slot in _record(observed, "slots").items() if slot and slot.get("plugin")}
     if isinstance(found := observed.replication, Replication):
         declared &= {name for name, slot in found.slots.items() if not slot.invalidated}
-    return sorted({*slots_to_copy(observed), *(declared - set(_reports(observed).get(candidate) or ()))})
+    return sorted({*slots_to_copy(observed), *(declared - _current(observed, candidate))})
 
 
 def describe_wait_for_slots(observed: Observed) -> str:
     """Say which replica leaves the lead to a member with the logical slots; empty if none does."""
-    for instance in observed.instances:
-        if names := instance.member and instance.member.tags.get(WAITS_FOR_SLOTS):
-            return (
-                f"{instance.name} has no copy of {_named(names)}, so it waits up to {LONGEST_WAIT:.0f} s for the "
-                "previous primary. To give up the unread changes and end the wait: "
-                f"pgherd failover {observed.key.name} --to {instance.name}"
-            )
+    for member, names in _waiting(observed).items():
+        return (
+            f"{member} has no copy of {_named(names)}, so it waits up to {LONGEST_WAIT:.0f} s for the previous "
+            "primary. Then it takes over, and the unread changes are lost. "
+            f"To accept that now: pgherd failover {observed.key.name} --to {member}"
+        )
     return ""
 
 
-def naming_client_slots(observed: Observed, step: Step) -> Step:
-    """Return the step with a note in its description, if it copies or loses slots of clients."""
+def naming_slots(observed: Observed, step: Step) -> Step:
+    """Return the step with a note in its description, if it copies or loses logical slots."""
     if isinstance(step, ForOperation):
-        return replace(step, step=naming_client_slots(observed, step.step))
+        return replace(step, step=naming_slots(observed, step.step))
+    if isinstance(step, Failover):
+        at_risk = [one for one in slots_to_bring(observed, step.member) if one not in _current(observed, step.member)]
+        return replace(step, side_effect=f", which can lose {_named(at_risk)}") if at_risk else step
     restarts = isinstance(step, RestartMember | RecreatePod) and step.primary
     if not (isinstance(step, Switchover) or restarts) or not (names := _only_on_primary(observed)):
         return step
@@ -77,14 +79,20 @@ def naming_client_slots(observed: Observed, step: Step) -> Step:
 def slot_conditions(observed: Observed, missing_pods: int) -> Sequence[DerivedCondition]:
     """Return the condition ``ReplicationSlots``; none if the manifest asks for no slot and no client has one."""
     kind, found, manifest = ConditionType.REPLICATION_SLOTS, observed.replication, observed.manifest
-    if not isinstance(manifest, Postgresql) or (found is NOT_ASKED and not _record(observed, CLIENT_SLOTS)):
+    waiting = [
+        f"{member} has no copy of {_named(names)}. If it takes over, the unread changes are lost"
+        for member, names in _waiting(observed).items()
+    ]
+    has_evidence = found is not NOT_ASKED or waiting or _record(observed, CLIENT_SLOTS)
+    if not isinstance(manifest, Postgresql) or not has_evidence:
         return ()
     # A member has no slot for itself.
     desired = [slot for slot in desired_slots(manifest) if slot.fault or not is_of_member(manifest, slot.name)]
     losses = _losses(observed, desired)
     if isinstance(found, Unknown):
-        if losses:
-            return (DerivedCondition(kind, False, Reason.SLOT_LOST, "; ".join(_first(losses))),)
+        if losses or waiting:
+            reason = Reason.SLOT_LOST if losses else Reason.SLOT_NOT_COPIED
+            return (DerivedCondition(kind, False, reason, "; ".join(_first([*losses, *waiting]))),)
         is_due = desired and found is not NOT_ASKED
         return (DerivedCondition(kind, None, Reason.UNKNOWN, f"slots are not read: {found.reason}"),) if is_due else ()
     absent = {slot: _obstacle(observed, found, slot) for slot in desired if not _exists(found, slot)}
@@ -118,6 +126,16 @@ def _copies(instance: Instance) -> Sequence[str] | None:
     """Return the slots of which the member reports a current copy; None if its image does not report them."""
     tag = instance.member.tags.get(TAG) if instance.member is not None else None
     return tuple(tag.get(CURRENT) or ()) if isinstance(tag, Mapping) else None
+
+
+def _current(observed: Observed, member: str) -> set[str]:
+    return {name for one in observed.instances if one.name == member for name in _copies(one) or ()}
+
+
+def _waiting(observed: Observed) -> dict[str, Sequence[str]]:
+    """Return the replicas that leave the lead to others, with the slots that they lack."""
+    tags = {one.name: one.member.tags for one in observed.instances if one.member is not None}
+    return {name: of_one[WAITS_FOR_SLOTS] for name, of_one in tags.items() if of_one.get(WAITS_FOR_SLOTS)}
 
 
 def _reports(observed: Observed) -> dict[str, Sequence[str] | None]:

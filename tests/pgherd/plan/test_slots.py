@@ -16,7 +16,8 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.forecast import forecast
 from pgherd.history.recording import recorded
-from pgherd.plan.slots import describe_wait_for_slots, slot_conditions, slots_before_switchover
+from pgherd.plan.operations.steps import Failover
+from pgherd.plan.slots import describe_wait_for_slots, naming_slots, slot_conditions, slots_to_bring
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.steps import Step
 from pgjobs.keys import CLONE_UNTIL
@@ -115,7 +116,7 @@ def test_a_switchover_needs_the_copy_of_a_declared_slot(found: Replication | Unk
     dynamic = {"slots": {"feed": {"database": "shop", "plugin": "pgoutput"}, "standby": {"type": "physical"}}}
     for replica, needed in ((holding(REPLICA, "feed"), []), (holding(REPLICA), ["feed"]), (REPLICA, ["feed"])):
         cluster = replace(observed([holding(LEADER), replica], dynamic=dynamic), replication=found)
-        assert slots_before_switchover(cluster, "acid-demo-1") == needed
+        assert slots_to_bring(cluster, "acid-demo-1") == needed
 
 
 def test_the_wait_of_a_replica_without_its_copy_is_explained() -> None:
@@ -123,6 +124,18 @@ def test_the_wait_of_a_replica_without_its_copy_is_explained() -> None:
     message = describe_wait_for_slots(observed([REPLICA.but(tags={"waits_for_slots": ["feed"]})]))
     assert message.startswith("acid-demo-0 has no copy of the logical replication slot feed, so it waits up to 120 s")
     assert message.endswith("pgherd failover acid-demo --to acid-demo-0")
+
+
+def test_a_failover_names_the_slot_that_it_gives_up() -> None:
+    dynamic = {"slots": {"feed": {"database": "shop", "plugin": "pgoutput"}}}
+    step = Failover(reason="requested", member="acid-demo-0", address="10.0.0.1")
+    waiting = observed([REPLICA.but(state="running", tags={"waits_for_slots": ["feed"]})], dynamic=dynamic)
+    assert naming_slots(waiting, step).describe().endswith(", which can lose the logical replication slot feed")
+    (found,) = slot_conditions(waiting, 1)
+    assert (found.status, found.reason) == (False, "SlotNotCopied")
+    assert found.message.endswith("slot feed. If it takes over, the unread changes are lost")
+    with_copy = observed([holding(REPLICA, "feed").but(state="running")], dynamic=dynamic)
+    assert naming_slots(with_copy, step).describe() == "fail over to acid-demo-0"
 
 
 def test_the_lost_slot_of_a_client_is_reported() -> None:

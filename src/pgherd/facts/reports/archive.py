@@ -90,6 +90,8 @@ class Archive:
     """Time up to which a lagging archive has all WAL."""
     unconfirmed: bool = False
     """True if no leader reports, or the archive has not answered it recently."""
+    without_leader: bool = False
+    """True if only replicas report. A new one may not have listed the backups yet."""
     key: str = ""
     """Digest of the variable with the leader's encryption key."""
     key_expires: str = ""
@@ -147,6 +149,7 @@ def archive_of(members: Iterable[Member]) -> Archive | None:
         within=within if isinstance(within := leader.get("within"), int) else 0,
         behind=_text(leader, "behind"),
         unconfirmed=not leader or leader.get("unconfirmed") is True,
+        without_leader=not leader,
         key=_text(leader, "key"),
         key_expires=_text(newest, "key_expires") or max(_text(tag, "key_expires") for tag in reports),
         conflict=_text(leader, "conflict"),

@@ -119,7 +119,7 @@ class Failover(_MemberStep):
         return Impact.SWITCHOVER
 
     def describe(self) -> str:
-        return f"fail over to {self.member}"
+        return f"fail over to {self.member}{self.side_effect}"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -133,6 +133,8 @@ def _sound_backups(archive: Archive, secret_without_key: str | Unknown) -> Deriv
     if archive.unsaved:
         message = "; ".join(filter(None, (archive.unsaved, restorable)))
         return DerivedCondition(kind, False, Reason.BACKUP_FAILED, message)
+    if not restorable and archive.without_leader:
+        return DerivedCondition(kind, None, Reason.UNKNOWN, "no leader reports the backups")
     if not restorable:
         return DerivedCondition(kind, False, Reason.NO_BACKUP, "the first base backup is not finished")
     if archive.problem and archive.unconfirmed:

@@ -79,6 +79,11 @@ def test_a_new_member_does_not_shorten_an_outage_of_the_archive() -> None:
     assert later["Archiving"].startswith(f"False NotArchived: nothing has been archived since {THEN}")
 
 
+def test_a_new_replica_alone_does_not_show_that_there_is_no_backup() -> None:
+    found = archive_conditions(REPLICA.but(tags={"archive": {"key": "digest"}}))
+    assert found["BackedUp"] == "Unknown Unknown: no leader reports the backups"
+
+
 def test_base_backups_that_fail() -> None:
     first = LEADER.but(tags={"archive": {"unsaved": "no room"}})
     assert archive_conditions(first)["BackedUp"] == "False BackupFailed: no room"
