@@ -122,7 +122,7 @@ test-kubernetes:
 	@hack/environment.sh development
 	@if [ -z "$$KUBECONFIG" ]; then python3 hack/kubernetes up && POSTGRESQL_SOURCE=$${POSTGRESQL_SOURCE:-wheels} images/build.sh; fi
 	@$(BIN)/python -m tests.support.stores.object_stores azure
-	@$(BIN)/python -m tests.support.clients.downloads
+	@$(BIN)/python -m tests.support.host.downloads
 	@$(BIN)/python -m tests.support.clients.migration_tools
 	@case " $${AREA:-applications} " in *" applications "*) $(BIN)/python -m tests.system.e2e.applications.catalog ;; esac
 	@hack/run_suite.sh kubernetes $(PYTEST_ARGS)
