@@ -8,13 +8,14 @@ from typing import Any
 import pytest
 
 from pgherd.cli.inspection.logs import choose
+from pgherd.client.recovery.archive_pod import minimal_manifest
 from pgherd.client.session import Session
 from pgherd.client.views.members import NO_MEMBERS, read_members, readable
 from pgherd.client.views.overview import fullest
 from pgherd.errors import PgherdError
 from pgherd.facts.unknown import Unknown
 from pgherd.facts.volumes.volume_kinds import DATA
-from pgherd.kube.resources import PODS, SERVICES, STATEFUL_SETS
+from pgherd.kube.resources import PODS, POSTGRESQLS, SERVICES, STATEFUL_SETS
 from tests.pgherd.cli.servers import Server
 
 LABELS = {"application": "spilo", "cluster-name": "acid-a"}
@@ -126,3 +127,15 @@ async def test_unreported_values_stay_unknown(server: Server) -> None:
 )
 def test_bytes_are_formatted_with_units(size: int | None, text: str) -> None:
     assert readable(size) == text
+
+
+@pytest.mark.system
+async def test_a_failover_warns_of_the_slot_that_it_gives_up(server: Server) -> None:
+    await server.kube.create(POSTGRESQLS, minimal_manifest("default", "acid-a", {"teamId": "acid"}))
+    await server.kube.create(STATEFUL_SETS, statefulset("acid-a"))
+    await make_pod(server, "acid-a-1", {"role": "replica", "state": "running", "timeline": 3})
+    slots = {"type": "ReplicationSlots", "status": "False", "reason": "SlotNotCopied", "message": "no copy of feed"}
+    ref = POSTGRESQLS.whole().at("default", "acid-a")
+    await server.kube.patch(ref, {"status": {"conditions": [slots]}}, subresource="status")
+    ended = await server.pgherd("failover", "acid-a", "--to", "1", "--yes", "--no-wait")
+    assert (ended.code, "no copy of feed" in ended.err) == (0, True), ended.err

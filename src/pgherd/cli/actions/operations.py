@@ -77,8 +77,8 @@ async def ask_one(
         for sentence in await long_transactions(session, members):
             output.note(sentence, style="yellow")
     slots = conditions_of(resource).get(ConditionType.REPLICATION_SLOTS, {})
-    is_at_risk = slots.get("status") == "False" or request.action == "Failover"
-    if kind.ends_sessions and is_at_risk and slots.get("message"):
+    is_at_risk = request.action == "Failover" or (kind.ends_sessions and slots.get("status") == "False")
+    if is_at_risk and slots.get("message"):
         output.note(slots["message"], style="yellow")
     arguments = {"to": to, "member": member, "role": request.role, **request.preconditions}
     arguments["keep"] = "true" if request.keep else ""
