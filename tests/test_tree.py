@@ -10,8 +10,6 @@ import pytest
 
 ROOT = Path(__file__).parents[1]
 MOST_MODULES = 40
-CROWDED = {"pgherd_instance/patroni/features": 41}
-"""The folders that have more modules. These counts may only fall."""
 OTHER_FOLDERS = {"support", "system", "docs", "hack"}
 
 
@@ -47,4 +45,4 @@ def test_no_folder_is_crowded() -> None:
     """To fix: group its files by subject, or merge a small one into its only importer."""
     modules = (path for path in ROOT.glob("src/**/*.py") if path.name != "__init__.py")
     counts = Counter(str(path.parent.relative_to(ROOT / "src")) for path in modules)
-    assert {folder: count for folder, count in counts.items() if count > CROWDED.get(folder, MOST_MODULES)} == {}
+    assert {folder: count for folder, count in counts.items() if count > MOST_MODULES} == {}

@@ -13,7 +13,8 @@ def patches(*, with_etcd: bool) -> list[str]:
     """Return the modules of the series. Those named ``etcd_…`` apply only if the DCS is etcd."""
     from pkgutil import iter_modules
 
-    folders = [import_module(f"pgherd_instance.patroni.{folder}") for folder in ("features", "fixes", "timing")]
+    kinds = ("features", "slots", "fixes", "timing")
+    folders = [import_module(f"pgherd_instance.patroni.{kind}") for kind in kinds]
     names = [module.name for folder in folders for module in iter_modules(folder.__path__, f"{folder.__name__}.")]
     return ["pgherd_instance.patroni.startup_time", *(name for name in names if with_etcd or ".etcd_" not in name)]
 

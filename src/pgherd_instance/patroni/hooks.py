@@ -12,20 +12,17 @@ from pgherd_instance.config import output_plugins
 from pgherd_instance.patroni.features import (
     archive,
     archived_tail,
-    client_slots,
     data_writer,
     dead_server,
     diverged_commits,
     failed_start,
     full_volume,
-    idle_slots,
     index_gate,
     inspection,
     keepalive,
     leader_key,
     local_replicas,
     lost_commits,
-    lost_slots,
     member_settings,
     own_sessions,
     reinitialize,
@@ -34,7 +31,6 @@ from pgherd_instance.patroni.features import (
     right_to_lead,
     right_to_write,
     scheduled_jobs,
-    slot_race,
     slowness,
     state_stamp,
     upgrade_pause,
@@ -42,6 +38,7 @@ from pgherd_instance.patroni.features import (
     wal_volume,
 )
 from pgherd_instance.patroni.fixes import bootstrap, interrupted_rewind, quorum_votes, wal_summaries
+from pgherd_instance.patroni.slots import client_slots, idle_slots, lost_slots, slot_race
 from pgherd_instance.patroni.timing import planned_restart, short_sleeps, wakeups
 from pgherd_instance.system.patching import Original, wrap
 

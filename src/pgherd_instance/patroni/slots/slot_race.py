@@ -16,7 +16,7 @@ from typing import Any
 from patroni.exceptions import PostgresConnectionException
 from patroni.psycopg import Error as QueryError
 
-from pgherd_instance.patroni.features.client_slots import missing_copies
+from pgherd_instance.patroni.slots.client_slots import missing_copies
 from pgherd_instance.system.patching import Original
 from pgjobs.slots import LONGEST_WAIT, WAITS_FOR_SLOTS
 

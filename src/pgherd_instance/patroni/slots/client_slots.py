@@ -19,7 +19,7 @@ from typing import Any
 from patroni import global_config
 from patroni.postgresql.misc import PostgresqlRole, PostgresqlState
 
-from pgherd_instance.patroni.features.slot_handover import HANDOVER
+from pgherd_instance.patroni.slots.slot_handover import HANDOVER
 from pgherd_instance.postgres import logical_slots
 from pgherd_instance.postgres.logical_slots import WAL_HOLD, LogicalSlot, Mark
 from pgherd_instance.system.patching import Original, wrap

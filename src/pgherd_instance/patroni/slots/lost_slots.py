@@ -18,8 +18,8 @@ from typing import Any
 
 from patroni.postgresql.misc import PostgresqlRole
 
-from pgherd_instance.patroni.features.client_slots import SLOTS
-from pgherd_instance.patroni.features.slot_handover import HANDOVER
+from pgherd_instance.patroni.slots.client_slots import SLOTS
+from pgherd_instance.patroni.slots.slot_handover import HANDOVER
 from pgherd_instance.system.patching import Original, wrap
 from pgjobs.slots import CLIENT_SLOTS, LOST, LOST_SLOTS, PRESENT
 from pgjobs.values import format_time

@@ -5,7 +5,7 @@ import signal
 import pytest
 
 from pgherd_instance.jobs.backup import archive_status
-from pgherd_instance.patroni.features.idle_slots import KEPT
+from pgherd_instance.patroni.slots.idle_slots import KEPT
 from tests.pgherd_instance.members import two_members
 from tests.pgherd_instance.pods import wait
 

@@ -1,0 +1,1 @@
+"""Patches that keep, copy and advance replication slots. They stay when Patroni is updated."""
