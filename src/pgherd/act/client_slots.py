@@ -11,7 +11,7 @@ from pgherd.facts.databases.replication import Replication
 from pgherd.facts.observed import Observed
 from pgherd.patroni.client import Members
 from pgherd.plan.leadership.candidates import obstacle_to_lead
-from pgherd.plan.slots import slots_to_bring
+from pgherd.plan.slots import slots_needed_by
 from pgherd.plan.steps import Switchover
 from pgjobs.slots import COPIED
 
@@ -27,7 +27,7 @@ async def copy_before(patroni: Members, observed: Observed, step: Switchover) ->
     :raises PatroniError: the copy has failed.
     :raises Unreachable: it is not complete yet.
     """
-    if not (names := slots_to_bring(observed, step.candidate)) or not step.candidate_address:
+    if not (names := slots_needed_by(observed, step.candidate)) or not step.candidate_address:
         return
     candidate = patroni.at(step.candidate_address)
 

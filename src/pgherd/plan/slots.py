@@ -39,7 +39,7 @@ def slots_to_copy(observed: Observed) -> Sequence[str]:
     return sorted(name for name, slot in slots if slot.failover or name not in declared)
 
 
-def slots_to_bring(observed: Observed, candidate: str) -> Sequence[str]:
+def slots_needed_by(observed: Observed, candidate: str) -> Sequence[str]:
     """Return the slots that the next primary may lack: those of clients, and declared ones that it has not reported."""
     declared = {name for name, slot in _record(observed, "slots").items() if slot and slot.get("plugin")}
     if isinstance(found := observed.replication, Replication):
@@ -49,13 +49,14 @@ def slots_to_bring(observed: Observed, candidate: str) -> Sequence[str]:
 
 def describe_wait_for_slots(observed: Observed) -> str:
     """Say which replica leaves the lead to a member with the logical slots; empty if none does."""
-    for member, names in _waiting(observed).items():
-        return (
-            f"{member} has no copy of {_named(names)}, so it waits up to {LONGEST_WAIT:.0f} s for the previous "
-            "primary. Then it takes over, and the unread changes are lost. "
-            f"To accept that now: pgherd failover {observed.key.name} --to {member}"
-        )
-    return ""
+    if not (waiting := _waiting(observed)):
+        return ""
+    member = min(waiting)
+    return (
+        f"{member} has no copy of {_named(waiting[member])}, so it waits up to {LONGEST_WAIT:.0f} s for the previous "
+        "primary. Then it takes over, and the unread changes are lost. "
+        f"To accept that now: pgherd failover {observed.key.name} --to {member}"
+    )
 
 
 def naming_slots(observed: Observed, step: Step) -> Step:
@@ -63,7 +64,7 @@ def naming_slots(observed: Observed, step: Step) -> Step:
     if isinstance(step, ForOperation):
         return replace(step, step=naming_slots(observed, step.step))
     if isinstance(step, Failover):
-        at_risk = [one for one in slots_to_bring(observed, step.member) if one not in _current(observed, step.member)]
+        at_risk = sorted(set(slots_needed_by(observed, step.member)) - _current(observed, step.member))
         return replace(step, side_effect=f", which can lose {_named(at_risk)}") if at_risk else step
     restarts = isinstance(step, RestartMember | RecreatePod) and step.primary
     if not (isinstance(step, Switchover) or restarts) or not (names := _only_on_primary(observed)):

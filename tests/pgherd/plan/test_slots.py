@@ -17,7 +17,7 @@ from pgherd.facts.unknown import Unknown
 from pgherd.forecast.forecast import forecast
 from pgherd.history.recording import recorded
 from pgherd.plan.operations.steps import Failover
-from pgherd.plan.slots import describe_wait_for_slots, naming_slots, slot_conditions, slots_to_bring
+from pgherd.plan.slots import describe_wait_for_slots, naming_slots, slot_conditions, slots_needed_by
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.steps import Step
 from pgjobs.keys import CLONE_UNTIL
@@ -116,7 +116,7 @@ def test_a_switchover_needs_the_copy_of_a_declared_slot(found: Replication | Unk
     dynamic = {"slots": {"feed": {"database": "shop", "plugin": "pgoutput"}, "standby": {"type": "physical"}}}
     for replica, needed in ((holding(REPLICA, "feed"), []), (holding(REPLICA), ["feed"]), (REPLICA, ["feed"])):
         cluster = replace(observed([holding(LEADER), replica], dynamic=dynamic), replication=found)
-        assert slots_to_bring(cluster, "acid-demo-1") == needed
+        assert slots_needed_by(cluster, "acid-demo-1") == needed
 
 
 def test_the_wait_of_a_replica_without_its_copy_is_explained() -> None:
