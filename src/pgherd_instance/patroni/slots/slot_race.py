@@ -38,13 +38,12 @@ class SlotRace:
             self._missing, self._since = [], None
 
     def leave_to_others(self, is_healthiest: Original, ha: Any) -> bool:
-        self._missing = []
         if self._since is None:
             self._since = time.monotonic()
-        if not is_healthiest(ha):
-            return False
-        if _is_only_choice(ha) or time.monotonic() >= self._since + LONGEST_WAIT:
-            return True
+        wins = bool(is_healthiest(ha))
+        if not wins or _is_only_choice(ha) or time.monotonic() >= self._since + LONGEST_WAIT:
+            self._missing = []
+            return wins
         try:
             self._missing = missing_copies(ha)
         except (OSError, QueryError, PostgresConnectionException) as error:
