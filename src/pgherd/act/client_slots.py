@@ -7,7 +7,6 @@ from http import HTTPStatus
 
 from pgherd.act.waiting import becomes_true
 from pgherd.errors import PatroniError, Unreachable
-from pgherd.facts.databases.replication import Replication
 from pgherd.facts.observed import Observed
 from pgherd.patroni.client import Members
 from pgherd.plan.leadership.candidates import obstacle_to_lead
@@ -22,7 +21,7 @@ READY_WITHIN = 45.0
 
 
 async def copy_before(patroni: Members, observed: Observed, step: Switchover) -> None:
-    """Return once the candidate has the slots, or if its image or the primary's state allows no copy.
+    """Return once the candidate has the slots, or if its image cannot copy them.
 
     :raises PatroniError: the copy has failed.
     :raises Unreachable: it is not complete yet.
@@ -40,19 +39,18 @@ async def copy_before(patroni: Members, observed: Observed, step: Switchover) ->
             return False
         return await becomes_true(READY_WITHIN, has_copies) and await _can_lead(patroni, observed, step)
 
-    # A primary that cannot be read must still be replaced. The next one reports the loss.
-    is_required = isinstance(observed.replication, Replication)
     try:
-        if not await becomes_true(COPIED_WITHIN, has_copies) and is_required:
+        if not await becomes_true(COPIED_WITHIN, has_copies):
             raise Unreachable(f"{step.candidate} is still copying the logical replication slots {', '.join(names)}")
-        if not await becomes_true(READY_WITHIN, is_ready) and is_required:
+        if not await becomes_true(READY_WITHIN, is_ready):
             raise Unreachable(f"{step.candidate} has copied the logical replication slots, but cannot take over yet")
     except PatroniError as refusal:
-        if refusal.code == HTTPStatus.NOT_IMPLEMENTED or not is_required:
+        if refusal.code == HTTPStatus.NOT_IMPLEMENTED:
             return
         problem = f"{step.candidate} cannot copy the logical replication slots {', '.join(names)}: {refusal}"
         fix = "remove that cause. If a slot's consumer is gone for good, drop the slot"
-        raise PatroniError(f"{problem}. To fix: {fix}") from refusal
+        anyway = f"run patronictl failover --candidate {step.candidate} in a database pod"
+        raise PatroniError(f"{problem}. To fix: {fix}. To accept the loss: {anyway}") from refusal
 
 
 async def _can_lead(patroni: Members, observed: Observed, step: Switchover) -> bool:

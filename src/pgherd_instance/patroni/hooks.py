@@ -38,7 +38,7 @@ from pgherd_instance.patroni.features import (
     wal_volume,
 )
 from pgherd_instance.patroni.fixes import bootstrap, interrupted_rewind, quorum_votes, wal_summaries
-from pgherd_instance.patroni.slots import client_slots, idle_slots, lost_slots, slot_race
+from pgherd_instance.patroni.slots import client_slots, idle_slots, lost_slots, slot_race, slot_switchover
 from pgherd_instance.patroni.timing import planned_restart, short_sleeps, wakeups
 from pgherd_instance.system.patching import Original, wrap
 
@@ -127,6 +127,11 @@ WRAPPERS: Wrappers = {
     "patroni.api.RestApiHandler.get_postgresql_status": (
         right_to_lead.CANDIDACY.add_report,
         quorum_votes.report_replay,
+        slot_switchover.add_copies,
+    ),
+    "patroni.api.RestApiHandler.is_failover_possible": (
+        right_to_lead.CANDIDACY.note_failover,
+        slot_switchover.check_request,
     ),
     "patroni.ha.Ha.__init__": (dead_server.start_watcher, wal_volume.CARETAKER.start, archive.publish_when_woken),
     "patroni.ha.Ha.get_effective_tags": (_add_tags,),

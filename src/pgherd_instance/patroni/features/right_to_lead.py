@@ -250,7 +250,6 @@ CANDIDACY = Candidacy()
 def install() -> None:
     wrap("patroni.ha.Ha.clone", CANDIDACY.before_copy)
     wrap("patroni.ha.Ha._handle_crash_recovery", CANDIDACY.keep_wal_unchanged)
-    wrap("patroni.api.RestApiHandler.is_failover_possible", CANDIDACY.note_failover)
     add("patroni.api.RestApiHandler.do_POST_lead", check_access(_answer_grant))
 
 

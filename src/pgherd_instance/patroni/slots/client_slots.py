@@ -47,8 +47,9 @@ class ClientSlots:
     def __init__(self) -> None:
         self.of_primary: Mapping[str, LogicalSlot] | None = None
         """The slots that the last cycle has read; None unless this member runs as the primary."""
+        self.current: list[str] = []
+        """The copies that the last cycle has found current; empty unless this member runs as a replica."""
         self._is_logical = False
-        self._current: list[str] = []
         self._unmarked: set[str] = set()
         """Declared slots. Patroni may be copying one, so that it cannot be marked yet."""
         self._goals: dict[str, tuple[int, float]] = {}
@@ -57,7 +58,7 @@ class ClientSlots:
         """Declared slots that lacked their WAL. One attempt is enough, because the primary may lack it too."""
 
     def tags(self, _ha: Any) -> dict[str, Any]:
-        return {TAG: {CURRENT: self._current}} if self._is_logical else {}
+        return {TAG: {CURRENT: self.current}} if self._is_logical else {}
 
     def keep(self, ignores: Original, handler: Any, cluster: Any, name: str) -> bool:
         """Make Patroni ignore the slots of clients."""
@@ -75,17 +76,19 @@ class ClientSlots:
         }
 
     def watch(self, ha: Any) -> None:
-        """Runs after each cycle of Patroni, and raises nothing."""
+        """Runs after each cycle of Patroni, and raises nothing. The API's threads see the last result meanwhile."""
         published = self.tags(ha)
-        self.of_primary, self._current = None, []
         try:
             self._unmarked |= set(global_config.permanent_slots)
             if ha.cluster and ha.cluster.config and ha.state_handler.state == PostgresqlState.RUNNING:
                 self._watch(ha, Path(ha.state_handler.data_dir))
+            else:
+                self.of_primary, self.current = None, []
         except Exception as error:
+            self.of_primary, self.current = None, []
             logger.warning("cannot check the logical replication slots: %s", error)
         else:
-            if self._current and self.tags(ha) != published:
+            if self.current and self.tags(ha) != published:
                 ha.wakeup()
 
     def _watch(self, ha: Any, data: Path) -> None:
@@ -97,12 +100,13 @@ class ClientSlots:
         if is_replica:
             without_wal = _without_wal(server, data) if slots else set()
             current = self._current_copies(slots, ha.cluster.slots, declared, synchronizes=synchronizes)
-            self._current = [name for name in current if name not in without_wal]
+            self.of_primary, self.current = None, [name for name in current if name not in without_wal]
             if (again := without_wal & declared - self._copied_again) and not ha.is_paused():
                 self._copied_again |= again
                 HANDOVER.copy_declared(ha, again)
-        elif ha.is_leader() and server.role == PostgresqlRole.PRIMARY:
-            self.of_primary = slots
+        else:
+            is_leading = ha.is_leader() and server.role == PostgresqlRole.PRIMARY
+            self.of_primary, self.current = slots if is_leading else None, []
         if ha._async_executor.busy:
             return
         for name in self._unmarked & slots.keys():

@@ -60,6 +60,11 @@ class Handover:
     def is_running(self) -> bool:
         return self._thread is not None and self._thread.is_alive()
 
+    @property
+    def followed(self) -> Collection[str]:
+        """The primary's slots, while this member follows them for a switchover."""
+        return self._of_primary or () if self.is_running and time.monotonic() < self._until else ()
+
     def saw_dropped(self, name: str) -> bool:
         """True if the primary has just been seen without this slot, which its record may still list."""
         return time.monotonic() < self._until and self._of_primary is not None and name not in self._of_primary
@@ -82,7 +87,7 @@ class Handover:
             if not self.is_running:
                 if ha.state_handler.state in _RESTARTING:
                     return HTTPStatus.ACCEPTED, "restarting"
-                self._requested, self._of_primary = now, None
+                self._requested = now
                 self._start(ha)
             # Only a round that began after an earlier request knows all slots that the caller has seen.
             if self._requested and self._current_since >= self._requested:
@@ -92,6 +97,7 @@ class Handover:
             return HTTPStatus.ACCEPTED, "copying"
 
     def _start(self, ha: Any) -> None:
+        self._of_primary = None
         self._thread = threading.Thread(target=self._run, args=(ha,), name="slot copies", daemon=True)
         self._thread.start()
 

@@ -17,6 +17,7 @@ from patroni.exceptions import PostgresConnectionException
 from patroni.psycopg import Error as QueryError
 
 from pgherd_instance.patroni.slots.client_slots import missing_copies
+from pgherd_instance.patroni.slots.slot_switchover import seconds_until, withdraw
 from pgherd_instance.system.patching import Original
 from pgjobs.slots import LONGEST_WAIT, WAITS_FOR_SLOTS
 
@@ -51,6 +52,9 @@ class SlotRace:
             return False
         if self._missing:
             logger.info("waiting for a member that has the logical replication slots %s", ", ".join(self._missing))
+            if ha.cluster.failover:
+                # Any failover ends a scheduled switchover. Until then, Patroni would keep the previous primary back.
+                withdraw(ha, "the cluster has lost its primary")
         return not self._missing
 
 
@@ -58,5 +62,6 @@ RACE = SlotRace()
 
 
 def _is_only_choice(ha: Any) -> bool:
-    """True if the others leave the lock to this member: it still runs as the primary, or a change was requested."""
-    return bool(ha.cluster.failover or ha.state_handler.is_primary())
+    """True if the others leave the lock to this member: it still runs as the primary, or a requested change is due."""
+    request = ha.cluster.failover
+    return bool((request and seconds_until(request) <= 0) or ha.state_handler.is_primary())

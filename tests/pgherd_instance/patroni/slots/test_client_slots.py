@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import signal
 import time
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -37,6 +38,14 @@ def copies(pod: Pod) -> list[str]:
     return list(pod.patroni().get("tags", {}).get(TAG, {}).get(CURRENT, ()))
 
 
+def ask_for_switchover(leader: Pod, *, via: Pod | None = None, in_seconds: int = 0, **request: str) -> int:
+    if in_seconds:
+        request["scheduled_at"] = (datetime.now(UTC) + timedelta(seconds=in_seconds)).isoformat()
+    return (via or leader).steer(
+        "POST", "/switchover", {"leader": leader.name, **request}, password=leader.api_password
+    )
+
+
 def switch_over(leader: Pod, candidate: Pod, *, copies_first: bool = True) -> None:
     def has_copies() -> bool:
         status = candidate.steer("POST", "/copy_slots", {}, password=candidate.api_password)
@@ -48,10 +57,7 @@ def switch_over(leader: Pod, candidate: Pod, *, copies_first: bool = True) -> No
         return any((one["name"], one["state"]) == (candidate.name, "streaming") for one in listed)
 
     def has_begun() -> bool:
-        request = {"leader": leader.name, "candidate": candidate.name}
-        return (
-            candidate.is_primary() or leader.steer("POST", "/switchover", request, password=leader.api_password) == 200
-        )
+        return candidate.is_primary() or ask_for_switchover(leader, candidate=candidate.name) == 200
 
     if copies_first:
         wait("the candidate has the slots", has_copies, leader, candidate)
@@ -85,7 +91,7 @@ def test_a_restart_keeps_the_slot_of_a_client(pods: Pods) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("major", [14, 18])
-def test_a_planned_switchover_carries_a_slot_and_another_one_reports_its_loss(pods: Pods, major: int) -> None:
+def test_a_switchover_carries_a_slot_and_a_failover_reports_its_loss(pods: Pods, major: int) -> None:
     """The replica has already removed the WAL that the consumer has not read."""
     first, second = both = members(pods, f"carried{major}", major)
     first.sql(CREATE.format("own", FAILOVER if major >= 17 else ""), "INSERT INTO orders VALUES (1)")
@@ -107,7 +113,8 @@ def test_a_planned_switchover_carries_a_slot_and_another_one_reports_its_loss(po
     wait("the previous primary drops its slot", lambda: not first.sql(SLOTS), *both)
     assert not second.patroni("config").get(LOST_SLOTS)
 
-    switch_over(second, first, copies_first=False)
+    assert ask_for_switchover(second, candidate=first.name) == 412
+    assert second.steer("POST", "/failover", {"candidate": first.name}, password=second.api_password) == 200
     wait("the loss is recorded", lambda: "own" in first.patroni("config").get(LOST_SLOTS, ()), *both)
     first.sql(CREATE.format("own", ""))
     first.wait_for_cycles(2)
@@ -194,7 +201,17 @@ def stop_and_see_the_wait(primary: Pod, replica: Pod) -> None:
 
 
 def test_a_replica_without_its_copy_leaves_the_lead_to_the_previous_primary(pods: Pods) -> None:
+    """Neither a switchover nor its schedule overrides that."""
     first, second = both = with_uncopied_slot(pods, "uncopied", is_synchronous=True)
+    assert ask_for_switchover(first, candidate=second.name) == 412
+    assert ask_for_switchover(first) == 412
+    assert ask_for_switchover(first, via=second, candidate=second.name) == 503
+    assert ask_for_switchover(first, candidate=second.name, in_seconds=3) == 202
+    cancelled = f"the switchover is cancelled: {second.name} has no copy of the logical replication slots feed"
+    wait("both stored requests are cancelled", lambda: first.log().count(cancelled) == 2, *both)
+    assert first.is_primary()
+
+    assert ask_for_switchover(first, candidate=second.name, in_seconds=3600) == 202
     stop_and_see_the_wait(first, second)
     first.start()
     wait("the previous primary leads", lambda: first.is_primary() and second.is_streaming(), *both)

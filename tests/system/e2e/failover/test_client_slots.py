@@ -82,3 +82,30 @@ def test_a_declared_slot_survives_the_primary_during_a_rebuild(
     cluster.wait_settled(members=2)
     assert eventually(lambda: cluster.ask(CONSUME), "the slot delivers") == unread
     eventually(lambda: cluster.condition("ReplicationSlots").get("status") == "True", "the slot has its copy again")
+
+
+def test_a_switchover_waits_for_the_copy_although_the_operator_cannot_log_in(
+    shared: Platform, new_cluster: Callable[[], Cluster]
+) -> None:
+    cluster = new_cluster()
+    server = {"version": "18", "parameters": {"wal_level": "logical"}}
+    shared.api.call("POST", cluster.resources, plain(cluster.name, numberOfInstances=2, postgresql=server))
+    cluster.wait_settled(members=2)
+    primary = cluster.primary()
+    with cluster.connect() as session:
+        session.execute("SELECT pg_create_logical_replication_slot('own', 'test_decoding')")
+        session.execute("SELECT pg_logical_emit_message(true, 'test', 'unread')")
+        eventually(lambda: cluster.patroni(primary, "config").get("client_slots"), "the slot is recorded")
+        session.execute("ALTER ROLE postgres NOLOGIN")
+        session.execute(
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
+            " WHERE usename = 'postgres' AND client_addr IS NOT NULL AND pid <> pg_backend_pid()"
+        )
+        command(shared, "switchover", cluster.name, "--no-wait")
+        refusal = "cannot copy the logical replication slots own"
+        eventually(lambda: refusal in str(cluster.resource["status"]["conditions"]), "the cause is named")
+        assert cluster.primary() == primary
+        session.execute("ALTER ROLE postgres LOGIN")
+    eventually(lambda: cluster.primary() != primary, "the switchover follows")
+    cluster.wait_settled(members=2)
+    assert eventually(lambda: cluster.ask(CONSUME), "the slot delivers") == ["unread"]
