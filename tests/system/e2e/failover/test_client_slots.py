@@ -10,7 +10,7 @@ from psycopg.conninfo import make_conninfo
 from tests.support.platform.clusters import Cluster, plain
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.servers.postgresql_server import running_server
-from tests.system.e2e.commands import command
+from tests.system.e2e.commands import command, pgherd
 from tests.system.inventory.servers import of_server
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes"), pytest.mark.xdist_group("e2e")]
@@ -84,7 +84,7 @@ def test_a_declared_slot_survives_the_primary_during_a_rebuild(
     eventually(lambda: cluster.condition("ReplicationSlots").get("status") == "True", "the slot has its copy again")
 
 
-def test_a_switchover_waits_for_the_copy_although_the_operator_cannot_log_in(
+def test_a_switchover_needs_the_copy_even_if_the_operator_cannot_log_in(
     shared: Platform, new_cluster: Callable[[], Cluster]
 ) -> None:
     cluster = new_cluster()
@@ -101,11 +101,11 @@ def test_a_switchover_waits_for_the_copy_although_the_operator_cannot_log_in(
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
             " WHERE usename = 'postgres' AND client_addr IS NOT NULL AND pid <> pg_backend_pid()"
         )
-        command(shared, "switchover", cluster.name, "--no-wait")
-        refusal = "cannot copy the logical replication slots own"
-        eventually(lambda: refusal in str(cluster.resource["status"]["conditions"]), "the cause is named")
-        assert cluster.primary() == primary
+        refused = pgherd(shared, "switchover", cluster.name, "--yes")
+        assert "cannot copy the logical replication slots own" in " ".join(refused.stderr.split())
+        assert (refused.returncode, cluster.primary()) == (1, primary)
         session.execute("ALTER ROLE postgres LOGIN")
-    eventually(lambda: cluster.primary() != primary, "the switchover follows")
+    command(shared, "switchover", cluster.name)
     cluster.wait_settled(members=2)
+    assert cluster.primary() != primary
     assert eventually(lambda: cluster.ask(CONSUME), "the slot delivers") == ["unread"]
