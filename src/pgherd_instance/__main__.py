@@ -26,7 +26,7 @@ COMMANDS = {
     "mend-indexes": "pgherd_instance.jobs.upkeep.indexes:main",
     "compare-order": "pgherd_instance.jobs.upkeep.indexes:compare",
     "update-extensions": "pgherd_instance.jobs.upkeep.extensions:main",
-    "publish-findings": "pgherd_instance.jobs.bootstrap.fault_reports:main",
+    "publish-findings": "pgherd_instance.jobs.main:publish_findings",
     "basebackup": "pgherd_instance.jobs.copy.basebackup:main",
     "base-backup": "pgherd_instance.jobs.backup.backup_start:main",
     "catch-up-archive": "pgherd_instance.jobs.backup.catch_up:main",

@@ -13,8 +13,9 @@ from typing import Any
 from patroni.dcs import Cluster
 from patroni.exceptions import DCSError
 
+from pgherd_instance.dcs import pod_annotations
 from pgherd_instance.dcs.connect import connect
-from pgherd_instance.dcs.kubernetes_api import Api, ApiError
+from pgherd_instance.dcs.kubernetes_api import Api
 from pgherd_instance.dcs.writes import Writes, writes_of
 from pgherd_instance.system import signals
 
@@ -152,14 +153,8 @@ class Dcs:
             wait()
 
     def annotate(self, name: str, text: Mapping[str, object] | None) -> bool:
-        """Annotate the pod, if there is one. Log a failure, and return False then."""
-        try:
-            if self._api is not None:
-                self._api.patch(f"pods/{self.name}", annotations={name: json.dumps(text) if text else None})
-        except ApiError as error:
-            logger.warning("cannot annotate the pod with %s: %s", name, error)
-            return False
-        return True
+        """Annotate the pod, if there is one. Return False if the annotation has not arrived yet."""
+        return self._api is None or pod_annotations.publish(self._api, name, text)
 
 
 def clear_position(writes: Writes) -> None:

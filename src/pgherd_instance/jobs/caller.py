@@ -9,8 +9,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from pgherd_instance.postgres import connection
-from pgherd_instance.system import user
+from pgherd_instance.system import supervision, user
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Answer
 from pgjobs.dumps.protocol import CHUNK, END, LENGTH, frame
@@ -70,4 +69,4 @@ def _read(size: int) -> bytes:
 
 def become_owner() -> None:
     """Leave root, as which ``kubectl exec`` may run. PostgreSQL refuses root, and must be able to read our files."""
-    user.become_owner(connection.patroni_file())
+    user.become_owner(supervision.patroni_file())

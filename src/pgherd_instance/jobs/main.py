@@ -13,6 +13,7 @@ import msgspec
 import pgjobs
 from pgherd_instance.dcs import reports
 from pgherd_instance.jobs import caller, runner
+from pgherd_instance.postgres import connection
 from pgherd_instance.system import imports
 from pgherd_instance.system.errors import InstanceError
 from pgjobs import Answer, InvalidArguments, Request
@@ -117,6 +118,14 @@ def publish_reports(_: Sequence[str]) -> int:
     for kind in reports.kinds(job.layout):
         reports.publish_again(job.layout, job.dcs, kind)
     return 0
+
+
+def publish_findings(_: Sequence[str]) -> int:
+    """Return 0 once the pod has the annotations that the API server has missed."""
+    # Imported on demand: it takes half a second, and most requests need no client.
+    from pgherd_instance.dcs import kubernetes_api, pod_annotations
+
+    return int(not pod_annotations.publish_stored(kubernetes_api.Api.of(connection.patroni())))
 
 
 def load(name: str) -> Any:

@@ -22,7 +22,7 @@ import msgspec
 from pgherd_instance.dcs import reports
 from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.programs import InstanceLayout
-from pgherd_instance.system import imports, lock, whole_files
+from pgherd_instance.system import imports, lock, supervision, whole_files
 from pgjobs import HEARTBEAT, UPGRADE, Goal, Phase, Report, Request, group_of
 from pgjobs.reporting import report_of
 
@@ -72,7 +72,7 @@ class Job:
         self.layout = InstanceLayout.configured(self._patroni)
         group = group_of(request.kind)
         # The files of other jobs can hold passwords, so they are not on the volume.
-        self.directory = self.layout.directory if group == UPGRADE else connection.patroni_file().with_name(group)
+        self.directory = self.layout.directory if group == UPGRADE else supervision.patroni_file().with_name(group)
         self.report: Report | None = None
         self._published: Report | None = None
         self._published_at = 0.0
@@ -227,4 +227,4 @@ def log_file(job: Job) -> Path:
     if group_of(job.request.kind) != UPGRADE:
         return job.directory / "log"
     home = Path(os.environ.get("PGHERD_POD_ROOT", "") + os.environ.get("PGHOME", "/home/postgres"))
-    return (home if os.access(home, os.W_OK) else connection.patroni_file().parent) / "last_upgrade.log"
+    return (home if os.access(home, os.W_OK) else supervision.patroni_file().parent) / "last_upgrade.log"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -10,16 +9,9 @@ from typing import Any
 import yaml
 
 from pgherd_instance.config.environment import Role
-from pgherd_instance.system.supervision import PATRONI_YML
+from pgherd_instance.system.supervision import patroni_file
 
 KINDS = ("superuser", "replication")
-
-
-def patroni_file() -> Path:
-    """Return the path of patroni.yml."""
-    # A command run with `kubectl exec` has the pod's environment, which lacks the variable.
-    usual = f"{os.environ.get('PGHERD_POD_ROOT', '')}{os.environ.get('RW_DIR', '/run')}/postgres.yml"
-    return Path(os.environ.get(PATRONI_YML, usual))
 
 
 def patroni() -> Mapping[str, Any]:

@@ -23,6 +23,7 @@ from pgherd_instance.config.defaults import library_names
 from pgherd_instance.postgres import connection
 from pgherd_instance.postgres.data_directory import LIMITS
 from pgherd_instance.postgres.upgrade_cost import Counts
+from pgherd_instance.system import supervision
 from pgherd_instance.system.paths import Paths
 from pgherd_instance.system.volume import major_of
 
@@ -119,7 +120,7 @@ class Libraries:
     def of(cls, data: Path) -> Libraries:
         # The pod of a proof has no patroni.yml.
         declared = (name for one in extension_images.declared(os.environ, Paths()) for name in one.preload)
-        patroni = connection.patroni() if connection.patroni_file().exists() else {}
+        patroni = connection.patroni() if supervision.patroni_file().exists() else {}
         written = patroni.get("postgresql", {}).get("parameters", {}).get(PRELOADED, "")
         running = (_configured(directory, PRELOADED) for directory in _cluster_data())
         return cls(_names(_configured(data, PRELOADED)), _names(written, *running, *declared))
@@ -171,7 +172,7 @@ def _file(name: str, programs: Path) -> Path:
 
 def _cluster_data() -> list[Path]:
     """Return the data directory of this pod's member, if the pod is one."""
-    return [connection.data()] if connection.patroni_file().exists() else []
+    return [connection.data()] if supervision.patroni_file().exists() else []
 
 
 def _configured(data: Path, name: str) -> str:

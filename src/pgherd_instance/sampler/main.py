@@ -26,6 +26,7 @@ from pgherd_instance.sampler.recorder import Recorder
 from pgherd_instance.sampler.replication.stall import StallWatch
 from pgherd_instance.sampler.replication.watch import Watch
 from pgherd_instance.sampler.slow import own_store
+from pgherd_instance.system import supervision
 
 logger = logging.getLogger(__name__)
 
@@ -49,7 +50,7 @@ def main(_: Sequence[str]) -> NoReturn:
         _start(MemoryGuard(data, group, lambda: recorder.active, recorder.changes.append).run)
     inspector = Inspector(recorder.server, data, CatalogDigest(data, connection.local()), store.recent)
     # The directory is config.wal_environment's, whose imports the sampler does not need.
-    standby_archive = connection.patroni_file().parent / "etc/wal-e.d/env-standby"
+    standby_archive = supervision.patroni_file().parent / "etc/wal-e.d/env-standby"
     replication = Watch(data, store.recent, standby_archive, forwarder.stream_error)
     _start(replication.run)
     record(recorder, forwarder, inspector, replication, StallWatch(data, recorder.server))

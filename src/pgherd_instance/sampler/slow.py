@@ -13,6 +13,7 @@ from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import crowding, files
 from pgherd_instance.sampler.history import settled
 from pgherd_instance.sampler.store import DAY, HOUR, Store
+from pgherd_instance.system import supervision
 from pgjobs import Request
 from pgjobs.queries import SamplesArguments
 
@@ -22,7 +23,7 @@ SPACE_DAYS = 7
 
 def own_store() -> Store:
     """Return the store of this pod."""
-    return Store(files.lasting_directory(connection.data()), files.recent_directory(connection.patroni_file()))
+    return Store(files.lasting_directory(connection.data()), files.recent_directory(supervision.patroni_file()))
 
 
 def answer(request: Request) -> Report:

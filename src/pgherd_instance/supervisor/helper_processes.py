@@ -27,7 +27,7 @@ UPGRADE_INTERVAL = 5.0
 SAMPLER_INTERVAL = 15.0
 """Seconds before the sampler's first start, and between two starts. A starting pod needs its CPU for recovery."""
 REPEAT_INTERVAL = 15.0
-"""Seconds between two attempts to open the gate, to publish faults, or to complete what a switch has left."""
+"""Seconds between two attempts to open the gate, to annotate the pod, or to complete what a switch has left."""
 CHECKPOINT_LIMIT = 10.0
 """Seconds that a stopping primary waits for its checkpoint. Most of the pod's grace period must remain."""
 RESTORE_KEPT = 3600.0
@@ -77,7 +77,7 @@ def of_this_pod(layout: VolumeLayout) -> list[Helper]:
     helpers.append(Helper(partial(_archive_catch_up, layout), REPEAT_INTERVAL))
     helpers.append(Helper(partial(_while_exists, layout.data / GATE_FILE, "mend-indexes"), REPEAT_INTERVAL))
     if patroni_yml := os.environ.get(supervision.PATRONI_YML):
-        unpublished = supervision.unpublished_faults(Path(patroni_yml))
+        unpublished = supervision.unpublished_annotations(Path(patroni_yml))
         helpers.append(Helper(partial(_while_exists, unpublished, "publish-findings"), REPEAT_INTERVAL))
     if is_enabled("SAMPLER"):
         helpers.append(Helper(lambda: [POD, "sampler"], SAMPLER_INTERVAL, SAMPLER_INTERVAL))

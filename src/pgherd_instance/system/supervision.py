@@ -27,13 +27,20 @@ WAKE = signal.SIGURG
 """Tells the supervisor, and through it Patroni, that one of their files has changed. Any other process ignores it."""
 
 
+def patroni_file() -> Path:
+    """Return the path of patroni.yml."""
+    # A command run with `kubectl exec` has the pod's environment, which lacks the variable.
+    usual = f"{os.environ.get('PGHERD_POD_ROOT', '')}{os.environ.get('RW_DIR', '/run')}/postgres.yml"
+    return Path(os.environ.get(PATRONI_YML, usual))
+
+
 def next_run_file(directory: Path) -> Path:
     """Return the file with the Unix time of the next run. ``directory`` has the variables of the program."""
     return directory.with_suffix(".next")
 
 
-def unpublished_faults(patroni_yml: Path) -> Path:
-    """Return the file that exists while the pod's annotations may lack a fault that a job has found."""
+def unpublished_annotations(patroni_yml: Path) -> Path:
+    """Return the file that exists while the pod may lack an annotation that one of its programs has set."""
     return patroni_yml.with_name("findings") / "unpublished"
 
 

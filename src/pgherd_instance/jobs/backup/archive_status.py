@@ -281,7 +281,7 @@ def answer(request: Request) -> None:
         if request.id and request.arguments_as(BackupArguments).keep:
             whole_files.write_durably(VolumeLayout(data).kept_request, request.id)
         whole_files.write(VolumeLayout(data).backup_request, request.id or UNNAMED)
-        supervision.wake(connection.patroni_file())
+        supervision.wake(supervision.patroni_file())
 
 
 def _write(data: Path, facts: dict[str, Any]) -> None:

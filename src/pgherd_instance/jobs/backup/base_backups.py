@@ -179,7 +179,7 @@ def main(arguments: Sequence[str]) -> int:
         if options.next:
             note.truncate(0)
             note.write(str(int(next_check.timestamp())))
-        supervision.wake(connection.patroni_file())
+        supervision.wake(supervision.patroni_file())
         return status
 
 

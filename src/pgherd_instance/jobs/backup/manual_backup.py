@@ -21,6 +21,7 @@ from pgarchive.system import environment
 from pgherd_instance.config.environment import is_on
 from pgherd_instance.jobs import caller
 from pgherd_instance.postgres import connection
+from pgherd_instance.system import supervision
 from pgherd_instance.system.errors import FixableError, InstanceError
 
 logger = logging.getLogger(__name__)
@@ -34,7 +35,7 @@ def main(arguments: Sequence[str]) -> int:
     options, _ = parser.parse_known_args(arguments)
     caller.become_owner()
     if not options.environment:
-        own = connection.patroni_file().parent / "etc/wal-e.d/env"
+        own = supervision.patroni_file().parent / "etc/wal-e.d/env"
         from_replica = is_on(_variables(own).get("WALG_BACKUP_FROM_REPLICA", ""))
         if not options.now and _is_in_recovery() != from_replica:
             member = "a replica" if from_replica else "the primary"

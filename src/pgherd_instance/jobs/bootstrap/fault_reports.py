@@ -1,7 +1,4 @@
-"""Puts the faults that a primary has found on the pod, where the operator reads them for the cluster's status.
-
-They are stored first. If the API server does not take them, the supervisor runs ``publish-findings`` until it does.
-"""
+"""Puts the faults that a primary has found on the pod, where the operator reads them for the cluster's status."""
 
 from __future__ import annotations
 
@@ -32,40 +29,25 @@ def report(annotation: str, problems: Mapping[str, Sequence[str]]) -> None:
 
 def publish(annotation: str, faults: Mapping[str, Sequence[str]]) -> None:
     """Publish database → its faults. Removes an earlier annotation if there are none."""
-    if not connection.patroni_file().exists() or not (faults or exist(annotation)):
+    if not supervision.patroni_file().exists() or not (faults or exist(annotation)):
         return
-    user.become_owner(connection.patroni_file())
-    with lock.locked(_unpublished().with_name("lock")):
-        _unpublished().touch()
-        whole_files.write(_file(annotation), json.dumps(dict(list(faults.items())[:MOST])))
-    main(())
-
-
-def exist(annotation: str) -> bool:
-    """True if the annotation is set, or is about to change."""
-    return _file(annotation).exists()
-
-
-def main(_: Sequence[str]) -> int:
-    """``publish-findings``: return 0 if the annotations match the stored faults."""
     # Imported on demand: it takes half a second, and normally there are no faults.
     from pgherd_instance.dcs.client import Dcs
 
-    dcs = Dcs(connection.patroni())
-    with lock.locked(_unpublished().with_name("lock")):
-        for file in sorted(_unpublished().parent.glob("*.json")):
-            faults = json.loads(file.read_text())
-            if not dcs.annotate(PREFIX + file.stem, faults):
-                return 1
-            if not faults:
-                file.unlink()
-        _unpublished().unlink(missing_ok=True)
-    return 0
+    user.become_owner(supervision.patroni_file())
+    file, shown = _file(annotation), dict(list(faults.items())[:MOST])
+    with lock.locked(file.with_name("lock")):
+        whole_files.write(file, json.dumps(shown))
+        Dcs(connection.patroni()).annotate(annotation, shown)
+        if not shown:
+            file.unlink()
 
 
-def _unpublished() -> Path:
-    return supervision.unpublished_faults(connection.patroni_file())
+def exist(annotation: str) -> bool:
+    """True if the last report with this annotation had a fault."""
+    return _file(annotation).exists()
 
 
 def _file(annotation: str) -> Path:
-    return _unpublished().with_name(f"{annotation.removeprefix(PREFIX)}.json")
+    marker = supervision.unpublished_annotations(supervision.patroni_file())
+    return marker.with_name(f"{annotation.removeprefix(PREFIX)}.json")

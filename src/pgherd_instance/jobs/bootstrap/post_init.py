@@ -27,7 +27,7 @@ from psycopg.conninfo import make_conninfo
 
 from pgherd_instance.config.defaults import library_names
 from pgherd_instance.jobs.bootstrap import fault_reports, missing_files, replacement, spilo_extensions, upgrade_objects
-from pgherd_instance.postgres import connection, gate, order_record, sessions
+from pgherd_instance.postgres import gate, order_record, sessions
 from pgherd_instance.postgres.sessions import Session
 from pgherd_instance.replication import event_triggers
 from pgherd_instance.system import supervision
@@ -108,7 +108,7 @@ def main(arguments: Sequence[str]) -> int:
     human_role, target = arguments[0], arguments[-1]
     conninfo = target
     if "=" not in target and "://" not in target:
-        conninfo = make_conninfo(sessions.local() if connection.patroni_file().exists() else "", dbname=target)
+        conninfo = make_conninfo(sessions.local() if supervision.patroni_file().exists() else "", dbname=target)
     create = try_all if "--bootstrap" in arguments else create_objects
     try:
         publish(create(human_role, conninfo))

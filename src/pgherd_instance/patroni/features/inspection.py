@@ -7,9 +7,9 @@ import time
 from pathlib import Path
 from typing import Any
 
-from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import files
 from pgherd_instance.sampler.inspection import exchange
+from pgherd_instance.system import supervision
 from pgjobs.inspection import TAG
 
 INTERVAL = 5.0
@@ -60,4 +60,4 @@ def _desired(ha: Any) -> exchange.Desired:
 
 
 def _directory() -> Path:
-    return files.recent_directory(connection.patroni_file())
+    return files.recent_directory(supervision.patroni_file())

@@ -12,8 +12,8 @@ from typing import Any
 from patroni import global_config
 from patroni.postgresql.misc import PostgresqlState
 
-from pgherd_instance.postgres import connection
 from pgherd_instance.sampler import files, usage
+from pgherd_instance.system import supervision
 from pgjobs import replication
 
 _STARTED = time.time()
@@ -22,7 +22,7 @@ _STARTED = time.time()
 def tags(ha: Any) -> dict[str, Any]:
     if not files.is_enabled("SAMPLER"):
         return {}
-    directory = files.recent_directory(connection.patroni_file())
+    directory = files.recent_directory(supervision.patroni_file())
     if (cluster := ha.cluster) and cluster.members:
         files.write_cluster(directory, described(cluster, ha.state_handler.name))
     return {files.TAG: files.read_tag(directory, since=_STARTED), usage.TAG: usage.read_tag(directory)}
@@ -39,7 +39,7 @@ class ReplicationTag:
             return {}
         if ha.state_handler.state != PostgresqlState.RUNNING:
             self._last_down = time.time()
-        directory = files.recent_directory(connection.patroni_file())
+        directory = files.recent_directory(supervision.patroni_file())
         return {replication.TAG: files.read_replication(directory, since=self._last_down)}
 
 

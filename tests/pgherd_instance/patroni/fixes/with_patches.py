@@ -7,15 +7,15 @@ from importlib import import_module
 from pathlib import Path
 
 from pgherd_instance.patroni.__main__ import install
-from pgherd_instance.postgres import connection
+from pgherd_instance.system import supervision
 
 
 def main() -> None:
     script = Path(sys.argv.pop(1))
     sys.path.insert(0, str(script.parent))
     report = import_module(script.stem)
-    connection.patroni_file().parent.mkdir()
-    connection.patroni_file().write_text("{}")
+    supervision.patroni_file().parent.mkdir()
+    supervision.patroni_file().write_text("{}")
     install(with_etcd="--etcd" in report.NEEDS)
     report.main(report.__doc__, report.CASES, report.NEEDS)
 
