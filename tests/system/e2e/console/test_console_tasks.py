@@ -440,7 +440,9 @@ def test_each_run_state_has_its_pages(console: Visitor, page: Page, shop: Cluste
     texts = open_each_page(page, shop)
     assert [below for below in TABS if "Patroni is unreachable" in texts[below] or "degraded" in texts[below]] == []
     assert "Its archive restores" in texts["recovery"]
-    assert "no archive reported" not in page.request.get("/recovery").text()
+    page.goto("/recovery")  # on Kubernetes, it also lists the clusters of other tests
+    own_row = page.locator("tr", has=page.locator(f"a[href='{path(shop, 'recovery')}']"))
+    assert "no archive reported" not in own_row.inner_text()
     page.goto(path(shop, "performance"))
     is_usable(page, axe, "stopped")
     press(page, "Wake")
