@@ -33,14 +33,17 @@ def eventually(
     Fail at once if ``is_hopeless``, for example because a server has exited. ``details`` is added to the failure.
     """
     end, pauses = time.monotonic() + seconds, _pauses(0.03, 0.3)
+    was_hopeless = False
     while True:
         try:
             if last := check():
                 return last
         except ignored as error:
             last = error
-        if is_hopeless():
+        if was_hopeless:
             raise _failure("can no longer happen", what, last, details)
+        if was_hopeless := bool(is_hopeless()):
+            continue  # it may have happened since the check, as when a test waits for the exit itself
         if time.monotonic() >= end:
             raise _failure(f"after {seconds} s still not", what, last, details)
         time.sleep(next(pauses))
