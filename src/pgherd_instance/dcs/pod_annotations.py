@@ -25,7 +25,7 @@ def publish(api: Api, name: str, value: Mapping[str, object] | None) -> bool:
     """Set an annotation, or remove it if ``value`` is empty. Return False if it has not arrived yet."""
     text = json.dumps(value) if value else ""
     if not supervision.patroni_file().exists():
-        return _send(api, name, text)  # no supervisor runs yet, so the caller repeats it
+        return _send(api, name, text)  # the pod is starting, and has no supervisor yet
     file = _marker().with_name(quote(name, safe="") + SUFFIX)
     with contextlib.ExitStack() as stack:
         # A full disk must not stop the report.

@@ -63,7 +63,8 @@ class Handover:
     @property
     def followed(self) -> Collection[str]:
         """The primary's slots, while this member follows them for a switchover."""
-        return self._of_primary or () if self.is_running and time.monotonic() < self._until else ()
+        is_following = self.is_running and time.monotonic() < self._until
+        return self._of_primary if is_following and self._of_primary else ()
 
     def saw_dropped(self, name: str) -> bool:
         """True if the primary has just been seen without this slot, which its record may still list."""

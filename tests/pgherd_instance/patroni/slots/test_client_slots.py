@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import signal
 import time
 from datetime import UTC, datetime, timedelta
@@ -177,6 +178,23 @@ def test_a_declared_slot_that_is_older_than_the_replica_survives_a_failover(pods
     wait("the second leads", second.is_primary, second)
     second.sql("INSERT INTO orders VALUES (3)")
     assert consume(second, "feed") == [1, 2, 3]
+
+
+def test_a_switchover_is_refused_for_a_new_slot_and_for_a_silent_replica(pods: Pods) -> None:
+    first, second = both = members(pods, "new-slot", 18)
+    first.configure({"ttl": 120, "loop_wait": 30})  # so that no cycle has seen the slot
+    first.sql("SELECT pg_sleep(3)", CREATE.format("own", ""), "INSERT INTO orders VALUES (1)")
+    assert ask_for_switchover(first, candidate=second.name) in (412, 503)
+
+    (patroni,) = second.running("pgherd_instance.patroni")
+    os.kill(patroni, signal.SIGSTOP)
+    try:
+        assert ask_for_switchover(first, candidate=second.name, in_seconds=2) == 202
+        wait("it is cancelled", lambda: f"cancelled: {second.name} does not answer" in first.log(), *both)
+    finally:
+        os.kill(patroni, signal.SIGCONT)
+    assert first.is_primary()
+    assert consume(first, "own") == [1]
 
 
 def with_uncopied_slot(pods: Pods, scope: str, *, is_synchronous: bool) -> tuple[Pod, Pod]:
