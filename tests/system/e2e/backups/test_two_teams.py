@@ -64,12 +64,15 @@ def delete(cluster: Cluster) -> None:
 def seen_by(cluster: Cluster, archive: Path) -> dict[str, Any]:
     """Everything by which a team could notice the other one. Its own WAL is all on timeline 1."""
     cluster.wait_for_evidence()
+    # The manifest can arrive after the first backup.
+    (manifest,) = eventually(lambda: list(archive.rglob("owner/manifest.json")), f"{archive} has the manifest")
     secrets = cluster.children("secrets").items()
     of_the_machine = ("Responsive", "DiskSpace")
     conditions = [one for one in cluster.resource["status"]["conditions"] if one["type"] not in of_the_machine]
     return {
         "rows": cluster.ask(ROWS),
         "archive": {str(file) for file in archive.rglob("*") if not file.match("wal_*/00000001*") and file.suffix},
+        "manifest": manifest.read_text(),
         "conditions": {one["type"]: (one["status"], one["reason"]) for one in conditions},
         "secrets": {name: (secret["metadata"]["uid"], secret["data"]) for name, secret in secrets},
     }
