@@ -49,7 +49,7 @@ async def copy_before(patroni: Members, observed: Observed, step: Switchover) ->
             return
         problem = f"{step.candidate} cannot copy the logical replication slots {', '.join(names)}: {refusal}"
         fix = "remove that cause. If a slot's consumer is gone for good, drop the slot"
-        anyway = f"run patronictl failover --candidate {step.candidate} in a database pod"
+        anyway = f"run patronictl failover --force --candidate {step.candidate} in a database pod"
         raise PatroniError(f"{problem}. To fix: {fix}. To accept the loss: {anyway}") from refusal
 
 

@@ -132,6 +132,7 @@ class Reason(StrEnum):
     SLOT_PENDING = "SlotPending"
     SLOT_LOST = "SlotLost"
     SLOT_MISSING = "SlotMissing"
+    SLOT_UNDECLARED = "SlotUndeclared"
     SLOT_UNUSED = "SlotUnused"
     SLOT_NOT_COPIED = "SlotNotCopied"
     OTHER_ZONE = "OtherZone"

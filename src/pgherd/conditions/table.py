@@ -342,6 +342,9 @@ CONDITIONS: Mapping[str, Description] = {
             Reason.SLOTS_EXIST: Meaning(
                 ROUTINE, "every slot of spec.patroni.slots and spec.streams exists, and the replicas have their copies"
             ),
+            Reason.SLOT_UNDECLARED: Meaning(
+                NOTE, "a client's logical slot is not in spec.patroni.slots, so a failover loses it"
+            ),
             Reason.SLOT_UNUSED: Meaning(
                 NOTE, "no slot is missing, but a client's physical slot keeps WAL that nothing reads"
             ),

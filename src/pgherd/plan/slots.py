@@ -59,6 +59,12 @@ def describe_wait_for_slots(observed: Observed) -> str:
     )
 
 
+def describe_copy(observed: Observed, candidate: str) -> str:
+    """Return the end of a sentence about a switchover, if its candidate must copy slots first; otherwise ''."""
+    names = _only_on_primary(observed) if _keepers(observed) else ()
+    return f", after {candidate} has restarted to copy {_named(names)}" if names else ""
+
+
 def naming_slots(observed: Observed, step: Step) -> Step:
     """Return the step with a note in its description, if it copies or loses logical slots."""
     if isinstance(step, ForOperation):
@@ -69,10 +75,9 @@ def naming_slots(observed: Observed, step: Step) -> Step:
     restarts = isinstance(step, RestartMember | RecreatePod) and step.primary
     if not (isinstance(step, Switchover) or restarts) or not (names := _only_on_primary(observed)):
         return step
-    keepers = {one.name for one in observed.instances if _copies(one) is not None}
-    if isinstance(step, Switchover) and keepers:
-        return replace(step, side_effect=f", after {step.candidate} has restarted to copy {_named(names)}")
-    if observed.leader is not None and observed.leader.name in keepers:
+    if isinstance(step, Switchover) and (copy := describe_copy(observed, step.candidate)):
+        return replace(step, side_effect=copy)
+    if observed.leader is not None and observed.leader.name in _keepers(observed):
         return step
     return replace(step, side_effect=f", which loses {_named(names)} (not in spec.patroni.slots)")
 
@@ -94,8 +99,11 @@ def slot_conditions(observed: Observed, missing_pods: int) -> Sequence[DerivedCo
         if losses or waiting:
             reason = Reason.SLOT_LOST if losses else Reason.SLOT_NOT_COPIED
             return (DerivedCondition(kind, False, reason, "; ".join(_first([*losses, *waiting]))),)
-        is_due = desired and found is not NOT_ASKED
-        return (DerivedCondition(kind, None, Reason.UNKNOWN, f"slots are not read: {found.reason}"),) if is_due else ()
+        copied = {name for one in observed.instances for name in _copies(one) or ()}
+        exposed = [name for name in slots_to_copy(observed) if name not in copied]
+        message = f"slots are not read: {found.reason}" + (f"; a failover loses {_named(exposed)}" if exposed else "")
+        is_due = (desired or exposed) and found is not NOT_ASKED
+        return (DerivedCondition(kind, None, Reason.UNKNOWN, message),) if is_due else ()
     absent = {slot: _obstacle(observed, found, slot) for slot in desired if not _exists(found, slot)}
     obstacles = [obstacle for obstacle in absent.values() if obstacle]
     uncopied, unchecked = _uncopied(observed, found, missing_pods)
@@ -113,7 +121,8 @@ def slot_conditions(observed: Observed, missing_pods: int) -> Sequence[DerivedCo
     if unchecked:
         message = f"the copies of the slots are not reported by {', '.join(_first(unchecked))}"
         return (DerivedCondition(kind, None, Reason.NOT_CHECKED, "; ".join([message, *notes])),)
-    good = DerivedCondition(kind, True, Reason.SLOT_UNUSED if unused else Reason.SLOTS_EXIST, "; ".join(notes))
+    reason = Reason.SLOT_UNUSED if unused else Reason.SLOT_UNDECLARED if notes else Reason.SLOTS_EXIST
+    good = DerivedCondition(kind, True, reason, "; ".join(notes))
     return (good,) if desired or unused or slots_to_copy(observed) else ()
 
 
@@ -129,14 +138,22 @@ def _copies(instance: Instance) -> Sequence[str] | None:
     return tuple(tag.get(CURRENT) or ()) if isinstance(tag, Mapping) else None
 
 
+def _keepers(observed: Observed) -> set[str]:
+    """Return the members whose image keeps and copies the slots of clients."""
+    return {one.name for one in observed.instances if _copies(one) is not None}
+
+
 def _current(observed: Observed, member: str) -> set[str]:
     return {name for one in observed.instances if one.name == member for name in _copies(one) or ()}
 
 
 def _waiting(observed: Observed) -> dict[str, Sequence[str]]:
-    """Return the replicas that leave the lead to others, with the slots that they lack."""
-    tags = {one.name: one.member.tags for one in observed.instances if one.member is not None}
-    return {name: of_one[WAITS_FOR_SLOTS] for name, of_one in tags.items() if of_one.get(WAITS_FOR_SLOTS)}
+    """Return the replicas that leave the lead to others, with all slots that they lack, also those of clients."""
+    awaited = {one.name: one.member.tags.get(WAITS_FOR_SLOTS) for one in observed.instances if one.member is not None}
+    of_clients = set(slots_to_copy(observed))
+    return {
+        name: sorted({*slots, *(of_clients - _current(observed, name))}) for name, slots in awaited.items() if slots
+    }
 
 
 def _reports(observed: Observed) -> dict[str, Sequence[str] | None]:
@@ -162,7 +179,8 @@ def _at_risk(observed: Observed) -> list[str]:
     events = "a failover" if is_kept else "with this image, a failover, a switchover or a restart"
     found = observed.replication
     has_failover = isinstance(found, Replication) and all(found.slots[name].failover for name in names)
-    fix = _SYNCHRONIZE if has_failover else "add each to spec.patroni.slots, with its database and its plugin"
+    declare = f"add {'each' if len(names) > 1 else 'it'} to spec.patroni.slots, with its database and its plugin"
+    fix = _SYNCHRONIZE if has_failover else declare
     return [f"{events} loses {_named(names)}. To prevent that, {fix}"]
 
 
@@ -207,7 +225,7 @@ def _losses(observed: Observed, desired: Sequence[DesiredSlot]) -> list[str]:
     of_clients = {name: f"slot {name}" for name, state in _record(observed, CLIENT_SLOTS).items() if state == LOST}
     subjects = of_clients | {slot.name: slot.path for slot in desired}
     sentences = [
-        f"{subject}: the slot was lost at {recorded[name]}, and a new one lacks the changes that were unread. "
+        f"{subject}: the slot was lost at {recorded[name]}, together with its unread changes. "
         "To fix: resynchronize its consumer. Then confirm in a database pod with "
         f"patronictl edit-config --force --set {LOST_SLOTS}.{name}=null"
         for name, subject in subjects.items()

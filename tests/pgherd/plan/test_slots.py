@@ -126,6 +126,19 @@ def test_the_wait_of_a_replica_without_its_copy_is_explained() -> None:
     assert message.endswith("pgherd failover acid-demo --to acid-demo-0")
 
 
+def test_a_cluster_without_a_primary_also_names_the_slots_of_clients() -> None:
+    dynamic = {"client_slots": {"own": "present", "native": "present"}}
+
+    def without_primary(replica: One) -> Observed:
+        return replace(observed([replica], dynamic=dynamic), replication=Unknown("no answer"))
+
+    waiting = without_primary(REPLICA.but(tags={"waits_for_slots": ["feed"], "slots": {"current": ["native"]}}))
+    assert "no copy of the logical replication slots feed, own, so" in describe_wait_for_slots(waiting)
+    assert "slots feed, own. If it takes over" in slot_conditions(waiting, 1)[0].message
+    (found,) = slot_conditions(without_primary(holding(REPLICA, "native")), 1)
+    assert found.message == "slots are not read: no answer; a failover loses the logical replication slot own"
+
+
 def test_a_failover_names_the_slot_that_it_gives_up() -> None:
     dynamic = {"slots": {"feed": {"database": "shop", "plugin": "pgoutput"}}}
     step = Failover(reason="requested", member="acid-demo-0", address="10.0.0.1")

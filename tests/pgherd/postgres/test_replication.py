@@ -111,7 +111,7 @@ async def test_the_slot_of_a_client_is_named(logical: Server, client: Connection
     for name, temporary in (("debezium", False), ("brief", True), ("pgherd_upgrade_5", False)):
         await client.execute(CREATE, (name, temporary))
     (found,) = slot_conditions(await read(logical, dynamic=LOGICAL), 0)
-    assert (found.status, found.reason) == (True, "SlotsExist")
+    assert (found.status, found.reason) == (True, "SlotUndeclared")
     assert found.message.startswith("a failover loses the logical replication slot debezium. To")
     assert "spec.patroni.slots" in found.message
 

@@ -18,6 +18,7 @@ from pgherd.plan.leadership.handover import hand_over
 from pgherd.plan.operations import evidence
 from pgherd.plan.operations.progress import Progress, failed, pending, running, succeeded
 from pgherd.plan.operations.steps import Failover
+from pgherd.plan.slots import describe_copy
 from pgherd.plan.steps import PatchDynamicConfiguration, Step, Switchover
 
 HAND_OVER = "hand over"
@@ -48,7 +49,8 @@ def switch_over(cluster: Cluster, operation: PostgresOperation) -> Progress:
             return failed(f"{problem}. To fix: switch over to {best.candidate} first")
         return pending(f"{to} cannot take over yet: {handover.obstacles[to]}; {best.candidate} could")
     before = {"leader": handover.leader, "candidate": handover.candidate}
-    message = f"switching over from {handover.leader} to {handover.candidate}"
+    copy = describe_copy(cluster.observed, handover.candidate)
+    message = f"switching over from {handover.leader} to {handover.candidate}{copy}"
     return running(message, OperationStep(name=HAND_OVER, before=before), handover)
 
 
@@ -141,7 +143,8 @@ def _outcome(cluster: Cluster, begun: OperationStep, again: Step | None) -> Prog
     if leader is not None and leader.name != previous:
         return failed(f"{leader.name} is now the leader, not {candidate}")
     outcome = failed(f"{leader.name} is still the leader" if leader else f"{candidate} was not promoted")
-    return replace(running(f"promoting {candidate}", None, *filter(None, (again,))), when_stalled=outcome)
+    copy = describe_copy(cluster.observed, candidate) if isinstance(again, Switchover) else ""
+    return replace(running(f"promoting {candidate}{copy}", None, *filter(None, (again,))), when_stalled=outcome)
 
 
 def pause(cluster: Cluster, operation: PostgresOperation) -> Progress:

@@ -4,6 +4,9 @@ A new, rebuilt or rewound replica streams before it has its copies. If it led, P
 their consumers would miss the unread changes. So it stays out of the race for a while. Meanwhile, the previous primary
 can return, or another replica wins.
 
+No order of the steps avoids this gap. A copy before the data would make the primary keep all WAL while the data is
+copied. Data that counted only with the slots would be thrown away when it is the last copy of the rows.
+
 Invariant: the wait loses no commit. This member keeps its vote, so no member with less WAL is promoted in its place.
 """
 

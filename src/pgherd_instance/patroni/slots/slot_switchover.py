@@ -78,6 +78,6 @@ def _refusal(ha: Any, cluster: Any, candidate: str | None, slots: Mapping[str, l
             return (
                 f"{status.member.name} has no copy of the logical replication slots {', '.join(lacking)}, so their "
                 "unread changes would be lost. To fix: use pgherd switchover, which copies them first. To accept the "
-                f"loss: patronictl failover --candidate {status.member.name}"
+                f"loss: patronictl failover --force --candidate {status.member.name}"
             )
     return ""
