@@ -83,7 +83,7 @@ def failover_event(cause: Cause) -> EventMessage | None:
     when = f" at {cause.at:%Y-%m-%d %H:%M:%S} UTC" if cause.at else ""
     if cause.by == REQUESTED:
         return EventMessage("Switchover", f"{cause.note}{when}, as requested through {REQUESTED}")
-    return EventMessage("Failover", f"{cause.note}{when}", "Warning")
+    return EventMessage("Failover", f"{cause.note}{when}{f', after {cause.by}' if cause.by else ''}", "Warning")
 
 
 def failure_reason(summary: str) -> str:

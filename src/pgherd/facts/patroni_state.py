@@ -95,6 +95,7 @@ class PatroniState:
     ``locks`` has two entries if a previous store has left one behind.
     ``identifier``: the system identifier. It is empty during the bootstrap, and None before.
     ``timelines``: Patroni's history as JSON; empty on the first timeline.
+    ``failover_to``: the member that a client has asked Patroni to promote, whichever member leads.
     ``objects``: the objects that exist only to hold the state.
     ``is_complete``: false if one kind of object could not be read, so that there may be more.
     ``position``: None if no leader has published one in the present store.
@@ -106,6 +107,7 @@ class PatroniState:
     configuration: Mapping[str, Any] | Unknown = field(default=NO_CONFIGURATION, repr=False)
     timelines: str = ""
     switchover: SwitchoverRequest | None = None
+    failover_to: str = ""
     objects: tuple[StateObject, ...] = ()
     is_complete: bool = True
     position: LeaderPosition | None = None

@@ -32,6 +32,8 @@ TOLERANCE = timedelta(seconds=60)
 """Clocks differ, and Patroni writes its line some seconds after the promotion."""
 REQUESTED = "Patroni's API"
 """``Cause.by`` of a leader change that a client asked Patroni for, as ``patronictl switchover`` does."""
+FORCED = "a request to Patroni's API"
+"""``Cause.by`` of a failover that a client asked Patroni for. Unlike a switchover, it may lose commits and slots."""
 
 
 @dataclass(frozen=True)
@@ -39,13 +41,15 @@ class Leadership:
     """One observation of who leads.
 
     ``timelines`` is Patroni's history (:func:`timelines`). ``primary`` and its ``timeline`` are set if the leader
-    answers as a primary. ``hands_over`` is the member that Patroni is asked to switch over from.
+    answers as a primary. ``hands_over`` is the member that Patroni is asked to switch over from, and
+    ``failover_to`` the one that it is asked to promote by a failover.
     """
 
     timelines: str
     primary: str = ""
     timeline: int = 0
     hands_over: str = ""
+    failover_to: str = ""
 
 
 def timelines(state: PatroniState) -> str:
@@ -60,14 +64,15 @@ def leadership_of(observed: Observed, now: datetime) -> Leadership:
     """Read Patroni's state and the leader's answer. That answer is ignored while an operation replaces the data."""
     request, history = observed.known_state.switchover, timelines(observed.known_state)
     hands_over = request.leader if request is not None and (request.scheduled or now) <= now else ""
+    failover_to = observed.known_state.failover_to
     status = observed.leader.status if observed.leader is not None else None
     replaces_data = any(
         not operation.is_finished and operation.status.steps and operation.kind.replaces_data
         for operation in observed.operations or ()
     )
     if replaces_data or status is None or status.role != "primary" or not isinstance(status.timeline, int):
-        return Leadership(history, hands_over=hands_over)
-    return Leadership(history, status.name, status.timeline, hands_over)
+        return Leadership(history, hands_over=hands_over, failover_to=failover_to)
+    return Leadership(history, status.name, status.timeline, hands_over, failover_to)
 
 
 def note_leadership(ledger: Ledger, seen: Leadership, now: datetime) -> Ledger:
@@ -84,8 +89,8 @@ def note_leadership(ledger: Ledger, seen: Leadership, now: datetime) -> Ledger:
     if seen.primary and (is_new_data or seen.timeline == ledger.timeline or not ledger.leader):
         timeline = seen.timeline if is_new_data else ledger.timeline
         ledger = msgspec.structs.replace(ledger, timeline=timeline, leader=seen.primary)
-    if seen.hands_over and seen.hands_over == ledger.leader:
-        ledger = msgspec.structs.replace(ledger, requested=now)
+    if (seen.hands_over and seen.hands_over == ledger.leader) or seen.failover_to not in ("", ledger.leader):
+        ledger = msgspec.structs.replace(ledger, requested=now, failover_to=seen.failover_to)
     return ledger
 
 
@@ -122,7 +127,7 @@ def note_failovers(ledger: Ledger, changes: Sequence[TimelineChange], now: datet
         if change.timeline not in explained and not is_inherited:
             ledger = _add(ledger, change, previous or leaders.get(change.timeline - 1, ""), now)
         previous = change.leader
-        ledger = msgspec.structs.replace(ledger, requested=None)
+        ledger = msgspec.structs.replace(ledger, requested=None, failover_to="")
     return msgspec.structs.replace(ledger, timeline=newest, leader=leaders.get(newest, ""))
 
 
@@ -152,11 +157,19 @@ def _add(ledger: Ledger, change: TimelineChange, previous: str, now: datetime) -
     if previous and previous == change.leader:
         note = f"{previous} stopped and became the leader again (timeline {change.timeline})"
     leaders = (Difference("leader", previous, change.leader),) if previous and change.leader else ()
-    is_requested = ledger.requested is not None and abs((change.at or now) - ledger.requested) <= TOLERANCE
-    cause = Cause(Origin.FAILOVER, leaders, by=REQUESTED if is_requested else "", at=change.at, note=note)
+    cause = Cause(Origin.FAILOVER, leaders, by=_requester(ledger, change, now), at=change.at, note=note)
     if (entry := ledger.open) is not None:
         entry = msgspec.structs.replace(entry, causes=(*entry.causes, cause))
         return msgspec.structs.replace(ledger, entries=(*ledger.entries[:-1], entry))
     at = change.at or now
     entry = Entry(number=ledger.number, began=at, causes=(cause,), ended=at)
     return msgspec.structs.replace(ledger, entries=(*ledger.entries, entry), number=ledger.number + 1)
+
+
+def _requester(ledger: Ledger, change: TimelineChange, now: datetime) -> str:
+    """Return ``Cause.by`` of the change; empty if Patroni has made it by itself."""
+    if ledger.requested is None or abs((change.at or now) - ledger.requested) > TOLERANCE:
+        return ""
+    if not ledger.failover_to:
+        return REQUESTED
+    return FORCED if ledger.failover_to == change.leader else ""

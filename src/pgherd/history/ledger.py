@@ -185,8 +185,9 @@ class Ledger(msgspec.Struct, frozen=True, omit_defaults=True):
 
     ``spec``, ``generation`` and ``settings`` are the manifest and operator configuration last reconciled, with secrets
     redacted. ``timeline`` is the latest known timeline, and ``leader`` its primary; both are unset until a primary has
-    answered. ``requested`` is when that primary was last seen with a request to hand over. ``deferred`` has the
-    changes of the configuration whose steps wait for other clusters or for a maintenance window.
+    answered. ``requested`` is when that primary was last seen with a request to hand over. If that was a failover,
+    ``failover_to`` is its candidate. ``deferred`` has the changes of the configuration whose steps wait for other
+    clusters or for a maintenance window.
     """
 
     number: int = 1
@@ -197,6 +198,7 @@ class Ledger(msgspec.Struct, frozen=True, omit_defaults=True):
     timeline: int = 0
     leader: str = ""
     requested: datetime | None = None
+    failover_to: str = ""
     deferred: tuple[Cause, ...] = ()
 
     @property

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from pgdiagnosis.units import counted, number, whole_duration
 from pgherd.history import intent
+from pgherd.history.failovers import REQUESTED
 from pgherd.history.ledger import Cause, Entry, Origin, RecordedStep
 from pgherd.plan.steps import describe_impact
 
@@ -142,7 +143,8 @@ def _cause(cause: Cause) -> str:
         case Origin.OPERATION:
             return f"requested by {cause.by or f'PostgresOperation {cause.note}'}"
         case Origin.FAILOVER:
-            kind = f"switchover through {cause.by}" if cause.by else "automatic failover"
+            change = "switchover" if cause.by == REQUESTED else "failover"
+            kind = f"{change} through {cause.by}" if cause.by else "automatic failover"
             return cause.note if cause.led_before else f"{kind}: {cause.note}"
         case Origin.CONFIGURATION:
             return "the operator's configuration was changed"

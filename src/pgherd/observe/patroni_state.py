@@ -66,12 +66,14 @@ def read_patroni_state(cluster: str, children: Children, unread: Mapping[str, st
     configs = [found for (_, key), found in annotations.items() if key is StateKey.CONFIG]
     identifiers = [config["initialize"] for config in configs if "initialize" in config]
     texts = [config["config"] for config in configs if config.get("config")]
+    request = next((found for (_, key), found in annotations.items() if key is StateKey.FAILOVER), {})
     return PatroniState(
         locks=locks,
         identifier=max(identifiers, key=bool, default=None),
         configuration=_configuration(texts[0]) if texts else NO_CONFIGURATION,
         timelines=configs[0].get("history", "") if configs else "",
-        switchover=_switchover(found for (_, key), found in annotations.items() if key is StateKey.FAILOVER),
+        switchover=_switchover(request),
+        failover_to="" if request.get("leader") else request.get("member", ""),
         objects=tuple(_state_object(kind, key, view) for (kind, key), view in views.items()),
         is_complete=not reasons,
         position=_position(cluster, children),
@@ -150,8 +152,7 @@ def _configuration(text: str) -> Mapping[str, Any] | Unknown:
     return content if isinstance(content, dict) else Unknown("Patroni's stored configuration is not a JSON object")
 
 
-def _switchover(requests: Iterable[Annotations]) -> SwitchoverRequest | None:
-    request = next(iter(requests), {})
+def _switchover(request: Annotations) -> SwitchoverRequest | None:
     leader, scheduled = request.get("leader"), request.get("scheduled_at", "")
     time = parse_time(scheduled)
     return SwitchoverRequest(leader, time) if leader and (time or not scheduled) else None

@@ -208,3 +208,13 @@ def test_a_switchover_through_patroni_is_recorded_as_requested() -> None:
     switched = note_leadership(asked, Leadership(patronis((1, NOW)), hands_over="demo-0"), NOW)
     failed = note_leadership(switched, Leadership(patronis((1, NOW), (2, NOW))), NOW)
     assert [cause.by for cause in new_failovers(asked, failed)] == [REQUESTED, ""]
+
+
+@pytest.mark.parametrize(
+    ("candidate", "kind"), [("demo-1", "failover through a request to Patroni's API"), ("demo-2", "automatic failover")]
+)
+def test_a_failover_is_requested_only_if_its_candidate_takes_over(candidate: str, kind: str) -> None:
+    asked = note_leadership(Ledger(timeline=1, leader="demo-0"), Leadership(NO_CHANGE, failover_to=candidate), NOW)
+    after = note_leadership(asked, Leadership(patronis((1, NOW)), failover_to="demo-1"), NOW)
+    assert reason(after.entries[-1]) == f"{kind}: demo-1 took over from demo-0 (timeline 2)"
+    assert (after.requested, after.failover_to) == (None, "")

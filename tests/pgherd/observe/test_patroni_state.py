@@ -91,6 +91,11 @@ def test_a_requested_switchover(time: str, expected: SwitchoverRequest | None) -
     assert read(ConfigMap=objects(a_failover={"leader": "a-0", "scheduled_at": time})).switchover == expected
 
 
+def test_a_request_without_a_leader_is_a_failover() -> None:
+    assert read(ConfigMap=objects(a_failover={"member": "a-1"})).failover_to == "a-1"
+    assert read(ConfigMap=objects(a_failover={"leader": "a-0", "member": "a-1"})).failover_to == ""
+
+
 @pytest.mark.parametrize(
     ("annotations", "options", "position"),
     [
