@@ -74,7 +74,7 @@ from pgherd.plan.poolers.annotations import plan_pooler_annotations
 from pgherd.plan.poolers.deployments import plan_poolers
 from pgherd.plan.poolers.settings import plan_pooler_settings
 from pgherd.plan.replica_reads import plan_replica_reads
-from pgherd.plan.slots import naming_slots
+from pgherd.plan.slot_effects import naming_slots
 from pgherd.plan.steps import Step, Wait
 from pgherd.plan.takeover import plan_marks, plan_takeover
 from pgherd.plan.volumes.claims import plan_claims

@@ -8,7 +8,6 @@ images drop it at a switchover or a restart.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
 from pgherd.api.conditions import ConditionType, Reason
@@ -19,9 +18,7 @@ from pgherd.facts.instances import Instance
 from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
-from pgherd.plan.operations.steps import Failover, ForOperation
 from pgherd.plan.plan import DerivedCondition
-from pgherd.plan.steps import RecreatePod, RestartMember, Step, Switchover
 from pgjobs.slots import CLIENT_SLOTS, CURRENT, LONGEST_WAIT, LOST, LOST_SLOTS, PRESENT, TAG, WAITS_FOR_SLOTS
 
 SHOWN = 10
@@ -65,21 +62,17 @@ def describe_copy(observed: Observed, candidate: str) -> str:
     return f", after {candidate} has restarted to copy {_named(names)}" if names else ""
 
 
-def naming_slots(observed: Observed, step: Step) -> Step:
-    """Return the step with a note in its description, if it copies or loses logical slots."""
-    if isinstance(step, ForOperation):
-        return replace(step, step=naming_slots(observed, step.step))
-    if isinstance(step, Failover):
-        at_risk = sorted(set(slots_needed_by(observed, step.member)) - _current(observed, step.member))
-        return replace(step, side_effect=f", which can lose {_named(at_risk)}") if at_risk else step
-    restarts = isinstance(step, RestartMember | RecreatePod) and step.primary
-    if not (isinstance(step, Switchover) or restarts) or not (names := _only_on_primary(observed)):
-        return step
-    if isinstance(step, Switchover) and (copy := describe_copy(observed, step.candidate)):
-        return replace(step, side_effect=copy)
-    if observed.leader is not None and observed.leader.name in _keepers(observed):
-        return step
-    return replace(step, side_effect=f", which loses {_named(names)} (not in spec.patroni.slots)")
+def describe_loss_by_failover(observed: Observed, member: str) -> str:
+    """Return the end of a sentence about a failover to the member, if that can lose slots; otherwise ''."""
+    names = sorted(set(slots_needed_by(observed, member)) - _current(observed, member))
+    return f", which can lose {_named(names)}" if names else ""
+
+
+def describe_loss_by_stop(observed: Observed) -> str:
+    """Return the end of a sentence about a stop of the primary, if its image then drops slots; otherwise ''."""
+    is_kept = observed.leader is not None and observed.leader.name in _keepers(observed)
+    names = () if is_kept else _only_on_primary(observed)
+    return f", which loses {_named(names)} (not in spec.patroni.slots)" if names else ""
 
 
 def slot_conditions(observed: Observed, missing_pods: int) -> Sequence[DerivedCondition]:

@@ -17,7 +17,8 @@ from pgherd.facts.unknown import Unknown
 from pgherd.forecast.forecast import forecast
 from pgherd.history.recording import recorded
 from pgherd.plan.operations.steps import Failover
-from pgherd.plan.slots import describe_wait_for_slots, naming_slots, slot_conditions, slots_needed_by
+from pgherd.plan.slot_effects import naming_slots
+from pgherd.plan.slots import describe_wait_for_slots, slot_conditions, slots_needed_by
 from pgherd.plan.status.isolation import isolation_conditions
 from pgherd.plan.steps import Step
 from pgjobs.keys import CLONE_UNTIL
