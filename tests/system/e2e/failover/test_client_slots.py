@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 
 import pytest
 from psycopg.conninfo import make_conninfo
 
+from tests.support.kube.kubectl import Kubectl, kubectl_path
 from tests.support.platform.clusters import Cluster, plain
 from tests.support.platform.platforms import Platform, eventually
 from tests.support.servers.postgresql_server import running_server
-from tests.system.e2e.commands import command, pgherd
+from tests.system.e2e.commands import command, done, pgherd
 from tests.system.inventory.servers import of_server
 
+__all__ = ["kubectl_path"]
 pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.needs("processes"), pytest.mark.xdist_group("e2e")]
 
 CONSUME = """
@@ -109,3 +112,33 @@ def test_a_switchover_needs_the_copy_even_if_the_operator_cannot_log_in(
     cluster.wait_settled(members=2)
     assert cluster.primary() != primary
     assert eventually(lambda: cluster.ask(CONSUME), "the slot delivers") == ["unread"]
+
+
+def test_the_printed_commands_accept_and_confirm_the_loss_of_a_slot(shared, new_cluster, kubectl_path, tmp_path):
+    kubectl, cluster = Kubectl(kubectl_path, shared.kubeconfig, tmp_path, shared.api.namespace), new_cluster()
+    server = {"version": "18", "parameters": {"wal_level": "logical"}}
+    shared.api.call("POST", cluster.resources, plain(cluster.name, numberOfInstances=2, postgresql=server))
+    cluster.wait_settled(members=2)
+    first = cluster.primary()
+    (second,) = cluster.pods().keys() - {first}
+
+    def report(reason):
+        eventually(lambda: cluster.condition("ReplicationSlots").get("reason") == reason, reason)
+        return cluster.condition("ReplicationSlots")["message"]
+
+    def run_the_cure_in(message):
+        kubectl("exec", first, "--", *re.findall(r"patronictl (?:failover|edit-config)[\w =.-]+", message)[0].split())
+
+    cluster.ask("SELECT pg_create_logical_replication_slot('own', 'test_decoding')::text")
+    eventually(lambda: cluster.patroni(first, "config").get("client_slots"), "the slot is recorded")
+    report("SlotUndeclared")
+    assert "a failover loses the logical replication slot own" in " ".join(done(shared, "status", cluster.name).split())
+
+    run_the_cure_in(kubectl("exec", first, "--", "patronictl", "switchover", "--force", "--candidate", second))
+    lost = report("SlotLost")
+    assert cluster.primary() == second
+    cause = f"failover through a request to Patroni's API: {second} took over"
+    eventually(lambda: cause in " ".join(done(shared, "history", cluster.name).split()), "the history has it")
+
+    run_the_cure_in(lost)
+    eventually(lambda: not cluster.condition("ReplicationSlots"), "the loss is confirmed")
