@@ -54,12 +54,14 @@ class Rollout:
         return self._order.wait_reason(resource) or self._slots().before(resource.key, config.max_updating_clusters)
 
     async def begin(self, planned: PlannedPass, config: OperatorConfiguration) -> bool:
-        """Take a slot if the plan needs one. Returns False if it must wait after all, and plan again."""
+        """Take a slot if the plan needs one. Returns False if a wait has begun or ended since the observation."""
         observed, resource, limit = planned.observed, planned.observed.resource, config.max_updating_clusters
         if resource is None or is_deleting(observed):
             self._waiting.pop(observed.key, None)
             return True
         if observed.rollout_wait_reason:
+            if not self.rollout_wait_reason(resource, config):
+                return False  # It was not in the line yet, so nothing has woken it.
             if self._order.wait_reason(resource):
                 self._pass_on(observed.key)
             else:

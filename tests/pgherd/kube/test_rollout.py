@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
@@ -61,3 +62,22 @@ async def test_a_slot_that_could_not_be_recorded_stays_free(local: Server, local
         assert ROLLOUT_SLOT in marked.metadata.annotations, "known before its event arrives"
         rollout.on_change(changes[-1])
         assert rollout.rollout_wait_reason(second, ONE_AT_A_TIME)
+
+
+async def test_a_slot_that_is_released_during_a_pass_is_not_missed(local_kube: Kube) -> None:
+    """The release wakes only the clusters that are in the line. This one joins it at the end of its planning."""
+    namespace = await new_namespace(local_kube)
+    await serve_postgresqls(local_kube)
+    async with caches_of(local_kube, Scope((namespace,), (POSTGRESQLS,))) as (caches, _):
+        writing = remembering(local_kube, caches)
+        first, second = [await running(writing, name, namespace) for name in ("first", "second")]
+        rollout = Rollout(writing, caches, Queue(), lambda resource: True)
+        assert await rollout.begin(with_new_template(first), ONE_AT_A_TIME)
+        planned, reason = with_new_template(second), rollout.rollout_wait_reason(second, ONE_AT_A_TIME)
+        waiting = replace(planned, observed=replace(planned.observed, rollout_wait_reason=reason))
+        assert reason
+        assert await rollout.begin(waiting, ONE_AT_A_TIME), "it waits"
+
+        await writing.patch(POSTGRESQLS.at(*first.key), {"metadata": {"annotations": {ROLLOUT_SLOT: None}}})
+        assert not await rollout.begin(waiting, ONE_AT_A_TIME), "it is planned again"
+        assert await rollout.begin(planned, ONE_AT_A_TIME)
