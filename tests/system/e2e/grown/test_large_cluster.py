@@ -17,7 +17,7 @@ from tests.system.e2e.commands import command
 pytestmark = [
     pytest.mark.cluster,
     pytest.mark.long,
-    pytest.mark.needs("processes"),
+    pytest.mark.needs("processes", "folders"),
     pytest.mark.skipif(not control_groups.are_available(), reason="needs root and cgroups version 1"),
     pytest.mark.timeout(1800),
 ]

@@ -37,12 +37,15 @@ def place() -> Iterator[Platform]:
 
 
 def test_changes_and_their_traces(place: Platform) -> None:
+    # On Kubernetes, -A alone would also reach the clusters of other tests.
+    place.api.merge(Cluster(place.api, NAME).path, {"metadata": {"labels": {"test": place.api.namespace}}})
+    everywhere = ("-A", "-l", f"test={place.api.namespace}")
     change = result(place, "set", NAME, "postgresql.parameters.work_mem=9MB", "--yes", "--wait")
     assert (change["outcome"], change["rollout"]["state"]) == ("Changed", "Done")
     assert result(place, "switchover", NAME, "--dry-run")["plannedSteps"]
     switch = result(place, "switchover", NAME, "--yes")
     assert datetime.fromisoformat(switch["startedAt"]) <= datetime.fromisoformat(switch["finishedAt"])
-    assert [one["phase"] for one in result(place, "reload", "-A", "--yes")] == ["Succeeded"]
+    assert [one["phase"] for one in result(place, "reload", *everywhere, "--yes")] == ["Succeeded"]
     roles = {one["role"]: one["name"] for one in result(place, "status", NAME)["members"]}
     refused = result(place, "rebuild", NAME, roles["leader"], "--yes", code=1)
     assert (refused["phase"], bool(refused["message"])) == ("Failed", True)
@@ -57,7 +60,7 @@ def test_changes_and_their_traces(place: Platform) -> None:
     assert result(place, "history", NAME)["entries"]
     assert result(place, "why", NAME)["entries"]
     assert datetime.fromisoformat(result(place, "slow", NAME)["at"]) >= datetime.fromisoformat(status["createdAt"])
-    assert [one["name"] for one in result(place, "advise", "-A")] == [NAME]
+    assert [one["name"] for one in result(place, "advise", *everywhere)] == [NAME]
 
 
 def test_sessions(place: Platform) -> None:
