@@ -12,15 +12,14 @@ from pgherd.plan.steps import RecreatePod, RestartMember, Step, Switchover
 
 def naming_slots(observed: Observed, step: Step) -> Step:
     """Return the step with a note in its description, if it copies or loses logical slots."""
-    match step:
-        case ForOperation():
-            return replace(step, step=naming_slots(observed, step.step))
-        case Failover():
-            effect = describe_loss_by_failover(observed, step.member)
-        case Switchover():
-            effect = describe_copy(observed, step.candidate) or describe_loss_by_stop(observed)
-        case RestartMember(primary=True) | RecreatePod(primary=True):
-            effect = describe_loss_by_stop(observed)
-        case _:
-            return step
+    if isinstance(step, ForOperation):
+        return replace(step, step=naming_slots(observed, step.step))
+    if isinstance(step, Failover):
+        effect = describe_loss_by_failover(observed, step.member)
+    elif isinstance(step, Switchover):
+        effect = describe_copy(observed, step.candidate) or describe_loss_by_stop(observed)
+    elif isinstance(step, RestartMember | RecreatePod) and step.primary:
+        effect = describe_loss_by_stop(observed)
+    else:
+        return step
     return replace(step, side_effect=effect) if effect else step
