@@ -35,6 +35,8 @@ AFTER_WAIT = timedelta(minutes=10)
 _NOT_AWAITED = ("grants", "publications", "removal", "departed users", "expired logins", "node drain", "clone expiry")
 """Concerns whose blocked changes delay no rollout. They keep something on purpose, or wait for tables that an
 application creates only after the cluster is reported healthy."""
+_CHANGE_PODS = ("pods", "template check", "WAL volume", "resize", "restarts", "rolling update", "poolers")
+"""Concerns that wait only between two steps of a rollout. Other waits can last as long as an import."""
 _LOADING = ("creating replica", "running custom bootstrap script")
 """States of a member that copies data, which may take hours."""
 
@@ -146,7 +148,7 @@ def _rollout_verdict(facts: StatusFacts, conditions: Conditions, work: DerivedCo
         return DerivedCondition(kind, False, Reason.BLOCKED, describe_blocked(held), details=details)
     if work is not None or delays:
         return DerivedCondition(kind, False, Reason.UPDATING, work.message if work else describe_blocked(delays))
-    if facts.plan.effects:
+    if facts.plan.effects or any(one.steps for one in facts.plan.sections if one.concern in _CHANGE_PODS):
         return DerivedCondition(kind, False, Reason.UPDATING, conditions[ConditionType.PROGRESSING].message)
     if facts.desired != 0 and conditions[ConditionType.DEGRADED].status is None:
         return DerivedCondition(kind, None, Reason.UNKNOWN, "the health of the members is unknown")

@@ -284,6 +284,22 @@ def test_rolled_out_tells_at_once_whether_waiting_helps(
     assert told(life.status)["RolledOut"].partition(":")[0] == verdict
 
 
+@pytest.mark.parametrize(
+    ("concern", "verdict"),
+    [
+        *((one, "False Updating: soon") for one in ("pods", "template check", "WAL volume", "resize")),
+        *((one, "False Updating: soon") for one in ("restarts", "rolling update", "poolers")),
+        ("operations", "True AsWanted"),
+    ],
+)
+def test_a_change_of_the_operators_configuration_goes_on_between_its_steps(
+    life: Life, concern: str, verdict: str
+) -> None:
+    section = Section(concern, (Wait(reason="soon", seconds=5),))
+    life.write(replace(life.facts(LEADER, REPLICA), plan=Plan(KEY, (section,))))
+    assert told(life.status)["RolledOut"] == verdict
+
+
 def test_a_change_ends_only_when_each_member_has_loaded_it(life: Life) -> None:
     life.generation = 2
     digest = settings_digest(life.facts(LEADER, REPLICA).observed.dynamic)
