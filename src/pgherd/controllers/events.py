@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from pgherd.history.failovers import REQUESTED
-from pgherd.history.ledger import Cause
+from pgherd.history.ledger import REQUESTED, Cause
 from pgherd.plan.databases.rotation_steps import PublishLogin
 from pgherd.plan.deletion.tear_down import DELETED, RELEASE
 from pgherd.plan.members.resize import ResizePod

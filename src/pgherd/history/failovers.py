@@ -19,7 +19,7 @@ import msgspec
 from pgherd.facts.objects.differences import Difference
 from pgherd.facts.observed import Observed
 from pgherd.facts.patroni_state import PatroniState, TimelineChange, read_changes
-from pgherd.history.ledger import Cause, Entry, Ledger, Origin
+from pgherd.history.ledger import FORCED, REQUESTED, Cause, Entry, Ledger, Origin
 
 NO_CHANGE = "[]"
 _RESTART = "RestartMember"
@@ -30,10 +30,6 @@ _WITH_OTHER_PAST = (_NEW_ROLE, "NameData", "TakeOver")
 """The steps after which the history has timelines that began earlier. A rollback brings back its data's."""
 TOLERANCE = timedelta(seconds=60)
 """Clocks differ, and Patroni writes its line some seconds after the promotion."""
-REQUESTED = "Patroni's API"
-"""``Cause.by`` of a leader change that a client asked Patroni for, as ``patronictl switchover`` does."""
-FORCED = "a request to Patroni's API"
-"""``Cause.by`` of a failover that a client asked Patroni for. Unlike a switchover, it may lose commits and slots."""
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,10 @@ import msgspec
 from pgherd.facts.objects.differences import Difference
 from pgherd.plan.steps import Impact
 
+REQUESTED = "Patroni's API"
+"""``Cause.by`` of a leader change that a client asked Patroni for, as ``patronictl switchover`` does."""
+FORCED = "a request to Patroni's API"
+"""``Cause.by`` of a failover that a client asked Patroni for. Unlike a switchover, it may lose commits and slots."""
 _QUIET = frozenset({Impact.NONE, Impact.RELOAD})
 _STOPS_WRITES = frozenset(impact for impact in Impact if impact.pauses_writes)
 

@@ -7,8 +7,7 @@ from collections.abc import Iterator
 
 from pgdiagnosis.units import counted, number, whole_duration
 from pgherd.history import intent
-from pgherd.history.failovers import REQUESTED
-from pgherd.history.ledger import Cause, Entry, Origin, RecordedStep
+from pgherd.history.ledger import REQUESTED, Cause, Entry, Origin, RecordedStep
 from pgherd.plan.steps import describe_impact
 
 SHOWN = 3

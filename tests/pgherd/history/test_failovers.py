@@ -9,14 +9,13 @@ from msgspec import structs
 from pgherd.facts.patroni_state import PatroniState, read_changes
 from pgherd.history.failovers import (
     NO_CHANGE,
-    REQUESTED,
     Leadership,
     new_failovers,
     note_failovers,
     note_leadership,
     timelines,
 )
-from pgherd.history.ledger import Cause, Entry, Ledger, Origin, RecordedStep
+from pgherd.history.ledger import REQUESTED, Cause, Entry, Ledger, Origin, RecordedStep
 from pgherd.history.sentences import impact, outcome, reason, reasons, title
 from pgherd.plan.steps import Impact
 
