@@ -13,7 +13,7 @@ Each member with ``wal_level = logical`` has the tag, if its image keeps the slo
 WAITS_FOR_SLOTS = "waits_for_slots"
 """This Patroni tag lists the slots that a replica lacks, while it leaves the free leader lock to other members."""
 LONGEST_WAIT = 120.0
-"""Seconds after which that replica leads without the slots. A pod can return in that time, but a lost node does not."""
+"""Seconds after which that replica leads without the slots, if all members run and none has taken over."""
 LOST_SLOTS = "lost_slots"
 """Key of Patroni's dynamic configuration: name of a logical slot → the time at which the primary first lacked it."""
 CLIENT_SLOTS = "client_slots"

@@ -19,7 +19,7 @@ from pgherd.facts.members import PatroniCluster
 from pgherd.facts.observed import NOT_ASKED, Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.plan.plan import DerivedCondition
-from pgjobs.slots import CLIENT_SLOTS, CURRENT, LONGEST_WAIT, LOST, LOST_SLOTS, PRESENT, TAG, WAITS_FOR_SLOTS
+from pgjobs.slots import CLIENT_SLOTS, CURRENT, LOST, LOST_SLOTS, PRESENT, TAG, WAITS_FOR_SLOTS
 
 SHOWN = 10
 """Maximum number of slots in one message."""
@@ -50,9 +50,9 @@ def describe_wait_for_slots(observed: Observed) -> str:
         return ""
     member = min(waiting)
     return (
-        f"{member} has no copy of {_named(waiting[member])}, so it waits up to {LONGEST_WAIT:.0f} s for the previous "
-        "primary. Then it takes over, and the unread changes are lost. "
-        f"To accept that now: pgherd failover {observed.key.name} --to {member}"
+        f"{member} has no copy of {_named(waiting[member])}, so it waits for the previous primary. "
+        "To fix: start that member. If it is gone for good, give up the unread changes: "
+        f"pgherd failover {observed.key.name} --to {member}"
     )
 
 

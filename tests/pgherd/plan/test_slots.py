@@ -16,6 +16,7 @@ from pgherd.facts.observed import Observed
 from pgherd.facts.unknown import Unknown
 from pgherd.forecast.forecast import forecast
 from pgherd.history.recording import recorded
+from pgherd.plan.operations.leadership import switch_over
 from pgherd.plan.operations.steps import Failover
 from pgherd.plan.slot_effects import naming_slots
 from pgherd.plan.slots import describe_wait_for_slots, slot_conditions, slots_needed_by
@@ -77,6 +78,13 @@ def test_our_image_copies_a_slot_for_a_switchover_and_keeps_it_in_a_restart() ->
     assert restart.describe() == "restart PostgreSQL in acid-demo-0"
 
 
+def test_the_progress_of_a_switchover_names_the_copy() -> None:
+    cluster = make_cluster([holding(LEADER), holding(REPLICA)], extra=[operation("Switchover")])
+    cluster = replace(cluster, observed=replace(cluster.observed, replication=Replication({"debezium": LOGICAL})))
+    (requested,) = cluster.observed.operations
+    assert switch_over(cluster, requested).message.endswith("restarted to copy the logical replication slot debezium")
+
+
 def condition(replica: One, slots: dict[str, Slot], **around: Any) -> tuple[bool | None, str, str]:
     (found,) = slot_conditions(
         replace(observed([holding(LEADER), replica], **around), replication=Replication(slots)), 0
@@ -123,7 +131,7 @@ def test_a_switchover_needs_the_copy_of_a_declared_slot(found: Replication | Unk
 def test_the_wait_of_a_replica_without_its_copy_is_explained() -> None:
     assert describe_wait_for_slots(observed([holding(REPLICA)])) == ""
     message = describe_wait_for_slots(observed([REPLICA.but(tags={"waits_for_slots": ["feed"]})]))
-    assert message.startswith("acid-demo-0 has no copy of the logical replication slot feed, so it waits up to 120 s")
+    assert message.startswith("acid-demo-0 has no copy of the logical replication slot feed, so it waits for the")
     assert message.endswith("pgherd failover acid-demo --to acid-demo-0")
 
 

@@ -1,11 +1,9 @@
 """Lets a member that has the logical slots lead, instead of a replica that has not copied them yet.
 
 A new, rebuilt or rewound replica streams before it has its copies. If it led, Patroni would create the slots again, and
-their consumers would miss the unread changes. So it stays out of the race for a while. Meanwhile, the previous primary
-can return, or another replica wins.
-
-No order of the steps avoids this gap. A copy before the data would make the primary keep all WAL while the data is
-copied. Data that counted only with the slots would be thrown away when it is the last copy of the rows.
+their consumers would miss the unread changes. So it stays out of the race until the previous primary has returned,
+another replica has won, or the user accepts the loss. If all members run and none takes over, none has the slots, and
+the wait ends after ``LONGEST_WAIT``. If a volume was replaced, the operator's comparison ends it.
 
 Invariant: the wait loses no commit. This member keeps its vote, so no member with less WAL is promoted in its place.
 """
@@ -13,10 +11,13 @@ Invariant: the wait loses no commit. This member keeps its vote, so no member wi
 from __future__ import annotations
 
 import logging
+import re
 import time
 from typing import Any
 
+from patroni.dcs import slot_name_from_member_name
 from patroni.exceptions import PostgresConnectionException
+from patroni.postgresql.misc import PostgresqlState
 from patroni.psycopg import Error as QueryError
 
 from pgherd_instance.patroni.slots.client_slots import missing_copies
@@ -32,6 +33,7 @@ class SlotRace:
         self._missing: list[str] = []
         """The slots for which this member leaves the lock to others."""
         self._since: float | None = None
+        """When the cluster lost its leader, or was last seen without one of its members."""
 
     def tags(self, _ha: Any) -> dict[str, list[str]]:
         return {WAITS_FOR_SLOTS: self._missing}
@@ -45,7 +47,7 @@ class SlotRace:
         if self._since is None:
             self._since = time.monotonic()
         wins = bool(is_healthiest(ha))
-        if not wins or _is_only_choice(ha) or time.monotonic() >= self._since + LONGEST_WAIT:
+        if not wins or _is_only_choice(ha):
             self._missing = []
             return wins
         try:
@@ -53,6 +55,10 @@ class SlotRace:
         except (OSError, QueryError, PostgresConnectionException) as error:
             logger.warning("cannot check the logical replication slots: %s", error)
             return False
+        if self._missing and _lacks_a_member(ha):
+            self._since = time.monotonic()
+        elif time.monotonic() >= self._since + LONGEST_WAIT:
+            self._missing = []
         if self._missing:
             logger.info("waiting for a member that has the logical replication slots %s", ", ".join(self._missing))
             if ha.cluster.failover:
@@ -68,3 +74,14 @@ def _is_only_choice(ha: Any) -> bool:
     """True if the others leave the lock to this member: it still runs as the primary, or a requested change is due."""
     request = ha.cluster.failover
     return bool((request and seconds_until(request) <= 0) or ha.state_handler.is_primary())
+
+
+def _lacks_a_member(ha: Any) -> bool:
+    """True if a member that the last primary knew does not run. It has recorded them by their physical slots."""
+    own = ha.state_handler.name
+    statuses = ha.fetch_nodes_statuses([one for one in ha.cluster.members if one.name != own])
+    running = [one.member.name for one in statuses if one.data.get("state") == PostgresqlState.RUNNING]
+    # That record leaves out a member whose slot is declared.
+    of_member = rf"{slot_name_from_member_name(ha.state_handler.scope)}_\d+"
+    declared = (name for name in ha.cluster.permanent_physical_slots if re.fullmatch(of_member, name))
+    return bool({*ha.cluster.status.retain_slots, *declared} - set(map(slot_name_from_member_name, (own, *running))))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import time
 from datetime import UTC, datetime, timedelta
@@ -243,14 +244,39 @@ def test_a_replica_without_its_copy_leaves_the_lead_to_the_previous_primary(pods
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("ended_by", ["user", "time"])
-def test_the_wait_for_a_slot_ends_and_the_loss_is_recorded(pods: Pods, ended_by: str) -> None:
-    first, second = with_uncopied_slot(pods, f"slot-{ended_by}", is_synchronous=False)
+@pytest.mark.parametrize("own_slot", ["undeclared", "declared"])
+def test_a_long_absence_of_the_primary_loses_no_change(pods: Pods, own_slot: str) -> None:
+    first, second = both = with_uncopied_slot(pods, f"away-{own_slot}", is_synchronous=True)
+    if own_slot == "declared":
+        first.configure({"member_slots_ttl": 1, "slots": {first.name.replace("-", "_"): {"type": "physical"}}})
+        first.wait_for_cycles(4)
     stop_and_see_the_wait(first, second)
-    if ended_by == "user":
-        assert second.steer("POST", "/failover", {"candidate": second.name}, password=second.api_password) == 200
-    else:
-        time.sleep(LONGEST_WAIT)
+    time.sleep(LONGEST_WAIT)
+    second.wait_for_cycles(2)
+    assert not second.is_promoted()
+    first.start()
+    wait("the previous primary leads", lambda: first.is_primary() and second.is_streaming(), *both)
+    assert consume(first, "feed") == [1]
+
+
+@pytest.mark.long
+def test_the_wait_ends_if_no_member_has_the_slot(pods: Pods) -> None:
+    first, second = both = with_uncopied_slot(pods, "slot-nowhere", is_synchronous=False)
+    stop_and_see_the_wait(first, second)
+    shutil.rmtree(first.data / "pg_replslot/feed")
+    first.start()
+    time.sleep(LONGEST_WAIT)
+    wait("a member leads", lambda: first.is_primary() or second.is_primary(), *both)
+    leader = first if first.is_primary() else second
+    assert leader.sql("SELECT id FROM orders") == "1"
+    wait("the loss is recorded", lambda: "feed" in leader.patroni("config").get(LOST_SLOTS, ()), leader)
+
+
+@pytest.mark.long
+def test_the_user_ends_the_wait_for_a_slot_and_the_loss_is_recorded(pods: Pods) -> None:
+    first, second = with_uncopied_slot(pods, "slot-user", is_synchronous=False)
+    stop_and_see_the_wait(first, second)
+    assert second.steer("POST", "/failover", {"candidate": second.name}, password=second.api_password) == 200
     wait("the replica leads", second.is_primary, second)
     assert second.sql("SELECT id FROM orders") == "1"
     wait("the loss is recorded", lambda: "feed" in second.patroni("config").get(LOST_SLOTS, ()), second)
